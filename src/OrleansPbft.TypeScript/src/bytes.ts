@@ -8,6 +8,8 @@ export const digestBytes = 32;
 /** The length of the id of a cluster, an epoch or a client, each of which is the start of a SHA-256. */
 export const idBytes = 16;
 
+export const hasLoneSurrogate = (text: string): boolean => /\p{Surrogate}/u.test(text);
+
 export const toUtf8 = (text: string): Bytes => new TextEncoder().encode(text);
 
 export const fromUtf8 = (bytes: Bytes): string => new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes);

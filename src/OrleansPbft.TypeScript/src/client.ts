@@ -1,5 +1,5 @@
 import { base64url } from 'jose';
-import { fromHex, idBytes } from './bytes.js';
+import { fromHex, hasLoneSurrogate, idBytes } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { CallError, OutcomeUnknownError, RelayError } from './errors.js';
 import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
@@ -13,6 +13,7 @@ const defaultLifetimeSeconds = 60;
 const maxLifetimeSeconds = 300;
 const defaultTimeoutMilliseconds = 30_000;
 const maxCallIdLength = 200;
+const maxTokenLength = 128 << 10;
 
 export interface SigningClientOptions {
   readonly cluster: Cluster;
@@ -86,7 +87,8 @@ export class SigningClient<Api extends Grains = Grains> {
    * @param key Its key as text, also if that is a number or a GUID.
    */
   grain<Name extends keyof Api & string>(grain: Name, key: string): Grain<Api[Name]>;
-  grain(grain: string, key: string): Grain {
+  grain(grain: string, key: unknown): Grain {
+    if (typeof key !== 'string') throw new TypeError("A grain's key must be a string. Pass String(key).");
     const sign = (call: string, args: unknown = {}, options: CallOptions = {}) =>
       this.#sign({ read: false, call: { grain, key, call, args } }, options);
     return {
@@ -127,13 +129,21 @@ export class SigningClient<Api extends Grains = Grains> {
   }
 
   async #sign(request: Pick<Claims, 'read' | 'call'>, { id = newCallId(), ...options }: CallOptions): Promise<string> {
-    if (!(id.length >= 1 && id.length <= maxCallIdLength))
+    if (!(id.length >= 1 && id.length <= maxCallIdLength) || hasLoneSurrogate(id))
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
     const { cluster, signer, lifetimeSeconds } = this.#options;
     const copy = JSON.parse(toJson(request)) as typeof request; // the caller may reuse its arguments while this waits
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
     const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
-    return signer.createToken(JSON.stringify({ aud: cluster.id, relay, jti: id, exp, ...copy } satisfies Claims));
+    const token = await signer.createToken(
+      JSON.stringify({ aud: cluster.id, relay, jti: id, exp, ...copy } satisfies Claims),
+    );
+    // The replicas would never give such a token an outcome.
+    if (token.length > maxTokenLength)
+      throw new RangeError(
+        `A signed call may have ${maxTokenLength} bytes, not ${token.length}. Send less in one call.`,
+      );
+    return token;
   }
 
   async #fetchRelayId(options: SendOptions): Promise<string> {

@@ -1,4 +1,4 @@
-import { type Bytes, concat, littleEndian, toHex } from './bytes.js';
+import { type Bytes, concat, hasLoneSurrogate, littleEndian, toHex } from './bytes.js';
 import { sha256 } from './crypto.js';
 
 const saltBytes = 32;
@@ -42,7 +42,7 @@ export const Commitment = {
 function withLength(field: unknown): Bytes {
   if (typeof field !== 'string' && !(field instanceof Uint8Array))
     throw new TypeError('A commitment takes strings and Uint8Arrays. Convert a number or an ArrayBuffer first.');
-  if (typeof field === 'string' && /\p{Surrogate}/u.test(field))
+  if (typeof field === 'string' && hasLoneSurrogate(field))
     throw new RangeError('A string with a lone surrogate has no UTF-8. Commit to bytes instead.');
   const bytes = concat(field);
   return concat(littleEndian(bytes.length, 4).reverse(), bytes);

@@ -72,7 +72,7 @@ export class CallFailedError extends CallError {
   }
 }
 
-/** The token expired before it ran. Its id is not spent, so the call may be signed again. */
+/** The token expired before it ran. Its id was not spent by then, so the call may be signed again with that id. */
 export class CallExpiredError extends CallError {
   override readonly name = 'CallExpiredError';
 }

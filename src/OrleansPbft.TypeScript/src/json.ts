@@ -1,5 +1,5 @@
 import { isSafeNumber, parse } from 'lossless-json';
-import { check, toBase64 } from './bytes.js';
+import { check, hasLoneSurrogate, toBase64 } from './bytes.js';
 import { VerificationError } from './errors.js';
 
 /** Parses untrusted JSON. A number that a double cannot hold becomes a string with the same digits (RFC 7493). */
@@ -19,6 +19,8 @@ export function toJson(root: unknown): string {
     if (typeof value === 'bigint' || (typeof value === 'number' && !Number.isFinite(value))) return String(value);
     if (typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER)
       throw new RangeError(`'${name}' is ${value}, which may have lost digits. Pass a bigint or a string.`);
+    if (hasLoneSurrogate(name) || (typeof value === 'string' && hasLoneSurrogate(value)))
+      throw new RangeError(`'${name}' has a lone surrogate, which grains cannot read. Cut strings between characters.`);
     if (value instanceof Map || value instanceof Set || value instanceof Promise)
       throw new TypeError(`'${name}' is a ${value[Symbol.toStringTag]}. Pass a plain value, object or array.`);
     return value;

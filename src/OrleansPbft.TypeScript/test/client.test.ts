@@ -106,6 +106,8 @@ test("the relay's id is checked, kept, and fetched again after an unknown outcom
 test('wrong input gets an error that says what to do', async () => {
   await assert.rejects(account.call('Withdraw', { cents: 2 ** 53 }), /'cents' .* Pass a bigint/);
   await assert.rejects(account.call('Tag', { tags: new Set() }), /'tags' is a Set/);
+  await assert.rejects(account.call('Note', { text: '🎁'.slice(1) }), /'text' has a lone surrogate/);
+  await assert.rejects(account.call('Note', { text: 'a'.repeat(100_000) }), /Send less/);
   await assert.rejects(account.call('Close', {}, { id: '' }), /1 to 200 characters/);
   await assert.rejects((await fake.connect(() => '')).send('nonsense'), /not the token/);
   await assert.rejects((await Signer.fromKeyPair(await Signer.generateKeyPair())).createConsent('a:b'), RangeError);

@@ -21,7 +21,12 @@ const silo = new HttpRelay(`${address}/v1/relay`);
 const noTimeout = new AbortController().signal;
 const submit = (token: string) => silo.send(token, noTimeout);
 const connect = (send: typeof submit) =>
-  new SigningClient<GrainsOf<paths>>({ cluster, signer, relay: { getId: () => silo.getId(noTimeout), send }, lifetimeSeconds: 280 });
+  new SigningClient<GrainsOf<paths>>({
+    cluster,
+    signer,
+    relay: { getId: () => silo.getId(noTimeout), send },
+    lifetimeSeconds: 280,
+  });
 const client = connect(submit);
 const desk = client.grain('OrderDesk', 'signed');
 const unknown = { name: 'OutcomeUnknownError' };
@@ -31,7 +36,9 @@ await ask(`enroll ${await signer.createConsent('bank')}`);
 
 // Values keep their types and digits.
 const order = (await client.grain('OrderDesk', 'no. 47/11').read('Load')).value!;
-await client.grain('OrderDesk', 'signed copy').call('Save', { order: { ...order, memo: 'edited', seal: Uint8Array.of(1, 2, 255) } });
+await client
+  .grain('OrderDesk', 'signed copy')
+  .call('Save', { order: { ...order, memo: 'edited', seal: Uint8Array.of(1, 2, 255) } });
 await desk.call('Save', { order: { ...order, id: 2n ** 60n } });
 const first = await desk.call('Renumber', {}, { id: 'once' });
 deepEqual(BigInt(first.value), 2n ** 60n + 2n);
@@ -42,7 +49,10 @@ deepEqual((await desk.call('Renumber', {}, { id: 'once' })).value, first.value);
 await rejects(desk.call('Renumber', { by: 3 }, { id: 'once' }), { name: 'CallIdConflictError' });
 await rejects(desk.call('Renumber', { by: -1n }), {
   message: 'An id cannot shrink.',
-  exception: { type: 'OrleansPbft.ReplicatedGrains.Tests.GeneratedClients.RenumberingException', fields: { id: first.value } },
+  exception: {
+    type: 'OrleansPbft.ReplicatedGrains.Tests.GeneratedClients.RenumberingException',
+    fields: { id: first.value },
+  },
 });
 const { now } = Date;
 Date.now = () => now() - 3_600_000;
