@@ -124,6 +124,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         await authority.EnrollAsync(relay, "relay@bank", [], Cancelled);
         await authority.AllowUsersAsync(relay.Client, new("bank", []), Cancelled);
 
+        await Desk("original").Save(new());
         await using var client = await TypeScript.StartAsync("signed-client.js", Address);
         var user = KeyConsent.Parse((await client.LineAsync("enroll ")).Split(' ')[1]);
         await authority.EnrollUserAsync(user, "ada@bank", [], Cancelled);

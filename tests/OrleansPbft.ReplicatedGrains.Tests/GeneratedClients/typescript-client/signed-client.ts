@@ -35,7 +35,7 @@ await rejects(desk.read('Load'), unknown);
 await ask(`enroll ${await signer.createConsent('bank')}`);
 
 // Values keep their types and digits.
-const order = (await client.grain('OrderDesk', 'no. 47/11').read('Load')).value!;
+const order = (await client.grain('OrderDesk', 'original').read('Load')).value!;
 await client
   .grain('OrderDesk', 'signed copy')
   .call('Save', { order: { ...order, memo: 'edited', seal: Uint8Array.of(1, 2, 255) } });
