@@ -1,6 +1,8 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft;
@@ -11,7 +13,8 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// Each submitted token takes the server's share of the replicas' time, and room in the ledger. So the relay refuses
-/// wrong signatures and strangers itself, and allows each signer 16 calls at a time.
+/// wrong signatures and strangers itself, and allows each signer 16 calls at a time. A token that comes again and again
+/// is submitted ever more rarely, and meanwhile gets the receipt of its last submission.
 /// </remarks>
 public sealed class CallRelay : ICallRelay
 {
@@ -21,7 +24,11 @@ public sealed class CallRelay : ICallRelay
     private readonly ClientId _id;
     private readonly ReceiptBatcher _receipts;
     private readonly GenerationalMap<ClientId, bool> _isAdmitted = new(capacity: 65_536);
-    private readonly Dictionary<ClientId, int> _callsInFlight = [];
+    private readonly TokenBackoff _backoff;
+    private readonly ConcurrentDictionary<Digest, Lazy<Task<string>>> _tokensInFlight = [];
+
+    // Strangers can cause replays, so those do not take the places of the signer's other calls.
+    private readonly Dictionary<(ClientId Signer, bool IsReplay), int> _callsInFlight = [];
 
     /// <summary>Creates a relay.</summary>
     /// <param name="client">The server's client. It needs a <see cref="UserGrant"/> for the signers' domain.</param>
@@ -30,11 +37,12 @@ public sealed class CallRelay : ICallRelay
     public CallRelay(PbftClient client)
         : this(client ?? throw new ArgumentNullException(nameof(client)), client.Id) { }
 
-    internal CallRelay(IPbftClient client, ClientId id)
+    internal CallRelay(IPbftClient client, ClientId id, TimeProvider? time = null)
     {
         _grains = client.For(GrainCall.Service);
         _id = id;
         _receipts = new(client);
+        _backoff = new(time ?? TimeProvider.System);
     }
 
     /// <inheritdoc/>
@@ -45,18 +53,22 @@ public sealed class CallRelay : ICallRelay
     {
         ArgumentNullException.ThrowIfNull(token);
         var operation = Encoding.UTF8.GetBytes(token);
+        var signed = Authenticate(operation);
+        var receipt = _tokensInFlight.GetOrAdd(Digest.Of(operation), digest =>
+            new(() => RelayAsync(signed, operation, digest))
+        );
         // A signer that hangs up must not free its place while the replicas still work for it.
-        return await RelayAsync(Authenticate(operation), operation).WaitAsync(cancellationToken);
+        return await receipt.Value.WaitAsync(cancellationToken);
     }
 
     /// <summary>Any other operation than a token would run with the server's own rights.</summary>
-    private static ClientId Authenticate(byte[] operation)
+    private static SignedCall Authenticate(byte[] operation)
     {
         try
         {
             var signed = SignedCall.Parse(operation);
             signed.RequireSignature();
-            return signed.Signer;
+            return signed;
         }
         catch (OperationRejectedException refusal)
         {
@@ -64,28 +76,38 @@ public sealed class CallRelay : ICallRelay
         }
     }
 
-    private async Task<string> RelayAsync(ClientId signer, byte[] token)
+    private async Task<string> RelayAsync(SignedCall signed, byte[] token, Digest digest)
     {
+        var recent = _backoff.FindRecent(digest, signed.ExpiresAt);
+        var queue = (signed.Signer, IsReplay: recent is not null);
         try
         {
-            if (CountCall(signer, 1) > MaxCallsOfSigner)
+            if (CountCall(queue, 1) > MaxCallsOfSigner)
                 throw new PbftRefusedException(
                     (int)HttpStatusCode.TooManyRequests,
                     "busy",
                     $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one has ended."
                 );
-            if (!_isAdmitted.TryGet(signer, out var isAdmitted) || !isAdmitted)
-                await RequireEnrolledAsync(signer);
-            var result = await SubmitAsync(token);
-            _isAdmitted.Set(signer, result.Status == ExecutionStatus.Done);
-            var index = result.LedgerIndex
-                ?? throw new PbftNoReceiptException(ledgerIndex: null, ReceiptClient.Unrecorded);
+            var index = recent ?? await RecordAsync(signed, token, digest);
             return $"{await _receipts.GetAsync(index, CancellationToken.None)}";
         }
         finally
         {
-            CountCall(signer, -1);
+            CountCall(queue, -1);
+            _tokensInFlight.TryRemove(digest, out _);
         }
+    }
+
+    /// <summary>Submits a token, and returns the index of its entry in the ledger.</summary>
+    private async Task<long> RecordAsync(SignedCall signed, byte[] token, Digest digest)
+    {
+        if (!_isAdmitted.TryGet(signed.Signer, out var isAdmitted) || !isAdmitted)
+            await RequireEnrolledAsync(signed.Signer);
+        var result = await SubmitAsync(token);
+        _isAdmitted.Set(signed.Signer, result.Status == ExecutionStatus.Done);
+        var index = result.LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, ReceiptClient.Unrecorded);
+        _backoff.Record(digest, signed.ExpiresAt, index);
+        return index;
     }
 
     private async Task RequireEnrolledAsync(ClientId signer)
@@ -112,13 +134,13 @@ public sealed class CallRelay : ICallRelay
         }
     }
 
-    private int CountCall(ClientId signer, int change)
+    private int CountCall((ClientId, bool) queue, int change)
     {
         lock (_callsInFlight)
         {
-            var count = _callsInFlight[signer] = _callsInFlight.GetValueOrDefault(signer) + change;
+            var count = _callsInFlight[queue] = _callsInFlight.GetValueOrDefault(queue) + change;
             if (count == 0)
-                _callsInFlight.Remove(signer);
+                _callsInFlight.Remove(queue);
             return count;
         }
     }

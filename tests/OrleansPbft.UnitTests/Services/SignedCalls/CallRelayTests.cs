@@ -77,13 +77,47 @@ public sealed class CallRelayTests : IDisposable
         var token = _relay.Sign(Deposit);
         var calls = Enumerable
             .Range(0, CallRelay.MaxCallsOfSigner)
-            .Select(_ => relay.SendAsync(token, Cancelled))
+            .Select(_ => relay.SendAsync(_relay.Sign(Deposit), Cancelled))
             .ToArray();
 
         await AssertRefusedAsync("busy", relay, token);
         maySign.SetException(new PbftTimeoutException("late", mayHaveExecuted: true));
         await Assert.ThrowsAsync<PbftTimeoutException>(() => Task.WhenAll(calls));
         await Assert.ThrowsAsync<PbftTimeoutException>(() => relay.SendAsync(token, Cancelled));
+    }
+
+    [Fact]
+    public async Task Concurrent_copies_of_a_token_take_one_place_and_one_entry()
+    {
+        var maySign = new TaskCompletionSource();
+        var relay = ServerClient.RelayOf(_relay, maySign.Task);
+        var before = _relay.Cluster.LastEntry;
+        var tokens = Enumerable.Repeat(_relay.Sign(Deposit), 100).Append(_relay.Sign(Deposit));
+        var calls = tokens.Select(token => relay.SendAsync(token, Cancelled)).ToArray();
+        maySign.SetResult();
+
+        Assert.Equal(2, (await Task.WhenAll(calls)).Distinct().Count());
+        Assert.Equal(before + 2, _relay.Cluster.LastEntry);
+    }
+
+    [Fact]
+    public async Task Replays_add_ever_fewer_entries_but_an_expiry_is_reported_at_once()
+    {
+        var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
+        var token = _relay.Sign(GrainCall.WhoAmI, isRead: true, seconds: 60);
+        var before = _relay.Cluster.LastEntry;
+        for (var second = 0; second < 60; second++)
+        {
+            Assert.Contains("returned", await ResultAsync(), StringComparison.Ordinal);
+            _relay.Cluster.Wait(TimeSpan.FromSeconds(1));
+        }
+
+        // The pauses last 1, 2, 4, 8 and 16 seconds.
+        Assert.Equal(before + TokenBackoff.FreeSubmissions + 5, _relay.Cluster.LastEntry);
+        Assert.Contains("expired", await ResultAsync(), StringComparison.Ordinal);
+
+        async Task<string> ResultAsync() =>
+            $"{Receipt.Verify(await relay.SendAsync(token, Cancelled), new(_relay.File)).Entry.Call!.Result}";
     }
 
     private static async Task AssertRefusedAsync(string code, CallRelay relay, string token) =>

@@ -9,7 +9,7 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
     : IPbftClient
 {
     public static CallRelay RelayOf(RelayUnderTest relay, Task maySign) =>
-        new(new ServerClient(relay, maySign), TestMembers.Key(Web).ClientId);
+        new(new ServerClient(relay, maySign), TestMembers.Key(Web).ClientId, relay);
 
     public IPbftClient For(string service) => new ServerClient(relay, maySign, service);
 

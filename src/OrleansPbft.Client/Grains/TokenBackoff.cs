@@ -1,0 +1,33 @@
+using OrleansPbft.Core;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.Client;
+
+/// <summary>
+/// Limits how often a relay submits one token, with exponential backoff. Each receipt contains its token, so strangers
+/// can send that again, and each submission adds an entry to the ledger. Thread-safe.
+/// </summary>
+/// <remarks>The backoff begins anew at the token's expiry, because its outcome may change then.</remarks>
+internal sealed class TokenBackoff(TimeProvider time)
+{
+    public const int FreeSubmissions = 4;
+
+    private readonly GenerationalMap<Digest, Submission> _last = new(capacity: 65_536);
+
+    /// <summary>Returns the ledger index of the last submission, or null if the token may be submitted now.</summary>
+    public long? FindRecent(Digest token, Instant expiry) =>
+        FindLast(token, expiry) is { Count: >= FreeSubmissions } last
+        && (time.GetUtcNow() - last.At).TotalSeconds < Math.Pow(2, last.Count - FreeSubmissions)
+            ? last.LedgerIndex
+            : null;
+
+    public void Record(Digest token, Instant expiry, long ledgerIndex) =>
+        _last.Set(token, new(time.GetUtcNow(), ledgerIndex, (FindLast(token, expiry)?.Count ?? 0) + 1));
+
+    private Submission? FindLast(Digest token, Instant expiry) =>
+        _last.TryGet(token, out var last) && (Instant.Of(last.At) >= expiry || Instant.Of(time.GetUtcNow()) < expiry)
+            ? last
+            : null;
+
+    private readonly record struct Submission(DateTimeOffset At, long LedgerIndex, int Count);
+}
