@@ -99,6 +99,7 @@ internal static class LedgerCommand
                         cluster = $"{proven.Cluster}",
                         proven.Epoch,
                         proven.Signers,
+                        signedCall = proven.Entry.Call?.SignedCall is { } signed ? ToJson(signed) : null,
                         history = proven.History is { } page ? HistoryCommands.ToJson(page) : (object?)null,
                     }
                 );
@@ -112,6 +113,21 @@ internal static class LedgerCommand
 
         static Func<Receipt, VerifiedReceipt> VerifierOf(ClusterInfo trusted) => receipt => receipt.Verify(trusted);
     }
+
+    private static object ToJson(SignedCallInfo call) =>
+        new
+        {
+            signer = $"{call.Signer}",
+            call.Id,
+            call.IsRead,
+            call.Grain,
+            call.Key,
+            call.Method,
+            call.Arguments,
+            outcome = $"{call.Outcome}",
+            call.Time,
+            call.IsRepetition,
+        };
 
     private static Command CreateHistory(CommandContext context)
     {

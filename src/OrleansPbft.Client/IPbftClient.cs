@@ -13,6 +13,9 @@ public interface IPbftClient
     /// </summary>
     internal IPbftClient Signer => this;
 
+    /// <summary>True if <see cref="QueryAsync"/> has its reads ordered, so that they get receipts.</summary>
+    internal bool OrdersReads => false;
+
     /// <summary>
     /// Sends a long poll: a read that completes only when the service reports a change or after a time-out. The default
     /// implementation only waits for the polling interval.

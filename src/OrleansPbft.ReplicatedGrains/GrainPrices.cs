@@ -27,6 +27,7 @@ internal static class GrainPrices
     public const int MaxStackallocBytes = 1024;
 
     // The overhead around a call. It counts for the request, and never fails a call.
+    public const int StepsPerDigestMember = 200; // CallDigest hashes and sorts the members of the arguments
     public const int StepsPerOperation = 200;
     public const int StepsPerOperationByte = 1;
     public const int StepsPerFailure = 16 << 10;

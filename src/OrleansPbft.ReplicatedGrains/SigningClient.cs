@@ -68,6 +68,8 @@ public sealed class SigningClient : IPbftClient
                 );
     } = TimeSpan.FromMinutes(1);
 
+    bool IPbftClient.OrdersReads => true;
+
     /// <summary>Signs the key's consent to a domain, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
     /// <param name="organisation">The name of the domain.</param>
     /// <returns>The consent.</returns>
@@ -194,10 +196,16 @@ public sealed class SigningClient : IPbftClient
             _relayId = null; // the server may have a new key
             var expiry = DateTimeOffset.FromUnixTimeSeconds(claims.Expiry);
             var cause = failure is InvalidDataException ? "The relay's receipt proves nothing." : "The relay reports:";
+            var advice =
+                claims.IsRead ? "A read changes nothing, so you can make it again."
+                : claims.Cluster != $"{_relay.Cluster}"
+                || _relay.Now - expiry >= TimeSpan.FromHours(SignedCall.ProofHours)
+                    ? "This cluster can no longer tell whether the call has run. Look at the grain's history."
+                : $"The call may have run, or may still run until {expiry:u}. Pass its token to ResendAsync, and do not make a new call.";
             throw new PbftOutcomeUnknownException(
                 token,
                 expiry,
-                $"The call may have run, or may still run until {expiry:u}. Pass its token to ResendAsync, and do not make a new call. {cause} {failure.Message}",
+                $"The call's outcome is unknown. {cause} {failure.Message} {advice}",
                 failure
             );
         }

@@ -120,6 +120,9 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         await ExpectAsync("GET grains/caller", Ada, OK, "[\"teller\"]");
         await ExpectAsync("GET grains/Witness/methods", Eve, OK, "clients with the role teller");
 
+        await ExpectAsync(Who, """{"name":"a@b.org@bank"}""", Forbidden, "%40");
+        await ExpectAsync("POST relay {}", user: null, UnsupportedMediaType, SignedCall.MediaType);
+
         // None of these may fall back on the rights of the silo or its operator.
         foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })
             await ExpectAsync(Who, malformed, BadRequest, "must be JSON");

@@ -97,14 +97,41 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     [Fact]
     public async Task A_web_server_that_is_only_a_client_relays_signed_calls()
     {
-        var builder = WebApplication.CreateEmptyBuilder(new());
-        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
-        builder.Services.AddRoutingCore().AddSingleton(office.Web);
-        await using var app = builder.Build();
+        await using var app = CreateWebServer(services => services.AddSingleton(office.Web));
         app.MapPbftRelay("/relay");
         await app.StartAsync(Cancelled);
 
         await AssertRelaysAsync(new($"{app.Urls.Single()}/relay"), "web");
+    }
+
+    [Fact]
+    public async Task A_relay_says_that_it_lacks_a_client_or_a_ledger()
+    {
+        await using var withoutClient = CreateWebServer(static _ => { });
+        Assert.Contains(
+            "AddPbftClient",
+            Assert.Throws<InvalidOperationException>(() => withoutClient.MapPbftRelay("/")).Message
+        );
+
+        var withoutLedger = new Testing.ReplicatedGrainTester(typeof(Deed));
+        await using var app = CreateWebServer(services =>
+            services.AddSingleton<ICallRelay>(_ => new CallRelay(withoutLedger, default))
+        );
+        app.MapPbftRelay("/");
+        await app.StartAsync(Cancelled);
+        using var http = new HttpClient { Timeout = SafetyNet.Limit };
+        var refusal = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+            new HttpCallRelay(http, new(app.Urls.Single())).GetIdAsync(Cancelled)
+        );
+        Assert.Contains("404. This cluster keeps no ledger", refusal.Message);
+    }
+
+    private static WebApplication CreateWebServer(Action<IServiceCollection> addServices)
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        addServices(builder.Services.AddRoutingCore());
+        return builder.Build();
     }
 
     private async Task AssertRelaysAsync(Uri address, string domain)
@@ -124,6 +151,9 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var owners = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => deed.Assign("ada")));
 
         Assert.Equal(Enumerable.Range(1, 8), owners.Order());
+        var read = user.WithReceipt();
+        await read.GetGrain<IDeed>($"signed at {domain}").Owner();
+        Assert.True((await read.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).Entry.Call!.SignedCall!.IsRead);
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
         Assert.Contains("400. The signed call is malformed", await RefusalOfAsync("{}"));
         Assert.Contains("413. A signed call", await RefusalOfAsync(new('e', SignedCall.MaxBytes + 1)));

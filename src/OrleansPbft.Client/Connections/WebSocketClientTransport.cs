@@ -297,7 +297,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         status switch
         {
             HttpStatusCode.MisdirectedRequest =>
-                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Connect again.",
+                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Restart the program that connects to it, or let that program make a new client.",
             HttpStatusCode.ServiceUnavailable =>
                 $"The silo at {Name} accepts no more connections now. Try again later.",
             HttpStatusCode.Conflict =>

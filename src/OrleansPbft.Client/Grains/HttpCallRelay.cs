@@ -9,11 +9,15 @@ namespace OrleansPbft;
 /// <param name="address">The relay's address, such as <c>https://bank.example/relay</c>.</param>
 public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
 {
+    // A hostile relay must fill neither the memory nor a log.
+    private const int MaxResponseBytes = 64 << 20;
+    private const int MaxQuotedChars = 500;
+
     /// <inheritdoc/>
     public async Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default)
     {
-        using var response = await http.GetAsync(address, cancellationToken);
-        return ClientId.TryParse(FindMember(await ReadAsync(response, cancellationToken), "relay"), out var id)
+        using var request = new HttpRequestMessage(HttpMethod.Get, address);
+        return ClientId.TryParse(FindMember(await RequestAsync(request, cancellationToken), "relay"), out var id)
             ? id
             : throw new PbftConnectionException($"There is no relay at {address}.", mayHaveExecuted: false);
     }
@@ -21,9 +25,9 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
     /// <inheritdoc/>
     public async Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
     {
-        using var content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
-        using var response = await http.PostAsync(address, content, cancellationToken);
-        return await ReadAsync(response, cancellationToken);
+        using var request = new HttpRequestMessage(HttpMethod.Post, address);
+        request.Content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
+        return await RequestAsync(request, cancellationToken);
     }
 
     private static string? FindMember(string json, string name)
@@ -42,13 +46,22 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
         }
     }
 
-    private async Task<string> ReadAsync(HttpResponseMessage response, CancellationToken cancellationToken)
+    private static string Quote(string text) =>
+        string.Concat(
+            text.Take(MaxQuotedChars).Select(static character => char.IsControl(character) ? ' ' : character)
+        );
+
+    private async Task<string> RequestAsync(HttpRequestMessage request, CancellationToken cancellationToken)
     {
+        using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+        using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        timeout.CancelAfter(http.Timeout); // the client's own ends with the headers
+        await response.Content.LoadIntoBufferAsync(MaxResponseBytes, timeout.Token);
         var body = await response.Content.ReadAsStringAsync(cancellationToken);
         return response.IsSuccessStatusCode
             ? body
             : throw new PbftConnectionException(
-                $"{address} answered with {(int)response.StatusCode}. {FindMember(body, "detail")}",
+                $"{address} answered with {(int)response.StatusCode}. {Quote(FindMember(body, "detail") ?? "")}",
                 mayHaveExecuted: true
             );
     }

@@ -1,5 +1,7 @@
+using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -10,11 +12,18 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal static class SignedOutcome
 {
+    /// <summary>The most bytes that <see cref="Repeated"/> adds.</summary>
+    public const int RepetitionBytes = 32;
+
     public static ReadOnlyMemory<byte> Expired { get; } = """{"outcome":"expired"}"""u8.ToArray();
 
     public static ReadOnlyMemory<byte> Conflict { get; } = """{"outcome":"conflict"}"""u8.ToArray();
 
     private static ReadOnlySpan<byte> BeforeValue => """{"outcome":"returned","value":"""u8;
+
+    private static ReadOnlySpan<byte> BeforeMessage => """{"outcome":"failed","message":"""u8;
+
+    private static ReadOnlySpan<byte> BeforeTime => ""","ranAt":"""u8;
 
     public static byte[] Returned(ReadOnlySpan<byte> json) => [.. BeforeValue, .. json, (byte)'}'];
 
@@ -36,35 +45,65 @@ internal static class SignedOutcome
         return buffer.Written.Length <= maxBytes || reason.IsEmpty ? buffer.Written.ToArray() : Failed([], maxBytes);
     }
 
-    /// <summary>Gets the JSON that the method has returned; false for any other outcome.</summary>
-    public static bool TryGetValue(ReadOnlyMemory<byte> outcome, out ReadOnlyMemory<byte> json)
+    /// <summary>Marks a stored outcome, whose new receipt could otherwise pass for a second run of the call.</summary>
+    public static byte[] Repeated(ReadOnlySpan<byte> outcome, Instant ranAt) =>
+        [.. outcome[..^1], .. BeforeTime, .. ServiceJson.Encode(ranAt.Microseconds), (byte)'}'];
+
+    /// <returns>The result is that of an ordinary call. The time is null unless the outcome is <see cref="Repeated"/>.</returns>
+    /// <exception cref="InvalidDataException">The outcome has an unknown format.</exception>
+    public static (SignedCallOutcome Kind, OperationResult Result, Instant? RanAt) Read(ReadOnlyMemory<byte> outcome)
     {
-        var hasReturned = outcome.Length > BeforeValue.Length && outcome.Span.StartsWith(BeforeValue);
-        json = hasReturned ? outcome[BeforeValue.Length..^1] : default;
-        return hasReturned;
+        Instant? ranAt = null;
+        // A member of that name within the value has at least two braces after it.
+        if (
+            outcome.Span is [.. var members, (byte)'}']
+            && members.TrimEnd("0123456789"u8) is var head
+            && head.EndsWith(BeforeTime)
+            && Utf8Parser.TryParse(members[head.Length..], out long microseconds, out _)
+        )
+        {
+            ranAt = new(microseconds);
+            outcome = (byte[])[.. head[..^BeforeTime.Length], (byte)'}'];
+        }
+
+        if (outcome.Length > BeforeValue.Length && outcome.Span.StartsWith(BeforeValue))
+            return (SignedCallOutcome.Returned, new(ExecutionStatus.Done, outcome[BeforeValue.Length..^1]), ranAt);
+        var (kind, reason) = outcome.Span switch
+        {
+            var json when json.StartsWith(BeforeMessage) => (SignedCallOutcome.Failed, ReadReason(json)),
+            var json when json.SequenceEqual(Expired.Span) => (
+                SignedCallOutcome.Expired,
+                "The call expired before it ran."
+            ),
+            var json when json.SequenceEqual(Conflict.Span) => (
+                SignedCallOutcome.Conflict,
+                "Another call has spent the id."
+            ),
+            _ => throw new InvalidDataException("Its outcome has an unknown format. Use a newer release."),
+        };
+        return (kind, new(ExecutionStatus.Rejected, Encoding.UTF8.GetBytes(reason)), ranAt);
     }
 
     /// <summary>Converts a proven outcome to the result of an ordinary call.</summary>
     /// <exception cref="PbftException">The token has expired, or another call has spent its id.</exception>
-    public static OperationResult ToResult(ReadOnlyMemory<byte> outcome)
-    {
-        if (TryGetValue(outcome, out var json))
-            return new(ExecutionStatus.Done, json);
-        if (outcome.Span.SequenceEqual(Expired.Span))
-            throw new PbftCallExpiredException(
-                "The signed call has expired. It changed nothing, and never will, so you can make it again. If that was too soon, check this machine's clock."
-            );
-        if (outcome.Span.SequenceEqual(Conflict.Span))
-            throw new PbftCallIdConflictException(
+    public static OperationResult ToResult(ReadOnlyMemory<byte> outcome) =>
+        Read(outcome) switch
+        {
+            { Kind: SignedCallOutcome.Expired } => throw new PbftCallExpiredException(
+                "The signed call has expired. It changed nothing, and never will, so you can make it again, with the same id if you gave one. If that was too soon, check this machine's clock."
+            ),
+            { Kind: SignedCallOutcome.Conflict } => throw new PbftCallIdConflictException(
                 "This key has spent the call's id on another call. Choose a new id only for a new call."
-            );
-        var failure = JsonElement.Parse(outcome.Span);
+            ),
+            var read => read.Result,
+        };
+
+    private static string ReadReason(ReadOnlySpan<byte> outcome)
+    {
+        var failure = JsonElement.Parse(outcome);
         var details = failure.TryGetProperty("exception", out var thrown)
             ? GrainClient.DetailsSeparator + thrown.GetRawText()
             : "";
-        return new(
-            ExecutionStatus.Rejected,
-            Encoding.UTF8.GetBytes(failure.GetProperty("message").GetString() + details)
-        );
+        return failure.GetProperty("message").GetString() + details;
     }
 }

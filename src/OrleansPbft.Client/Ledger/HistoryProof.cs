@@ -35,19 +35,20 @@ internal static class HistoryProof
     /// <summary>Returns the page that a receipt's call has read; null for any other call. It checks no signature.</summary>
     /// <remarks>Only the operation tells that, because a grain's method can return JSON that looks like a page.</remarks>
     /// <exception cref="InvalidDataException">The call or the page has an unknown format.</exception>
-    public static GrainHistoryPage? FindPage(Receipt receipt)
+    public static GrainHistoryPage? FindPage(Receipt receipt) =>
+        FindPage(LedgerEntry.Of(receipt.Index, receipt.Leaf, receipt.Body).Call);
+
+    /// <inheritdoc cref="FindPage(Receipt)"/>
+    public static GrainHistoryPage? FindPage(LedgerCall? call)
     {
-        var call = LedgerEntry.Of(receipt.Index, receipt.Leaf, receipt.Body).Call;
         if (call is not { Service: GrainCall.Service, IsAbridged: false, Result.Status: ExecutionStatus.Done })
             return null;
         try
         {
-            if (SignedCall.TryParse(call.Operation.Span) is { } signed)
+            if (call.SignedCall is { } signed)
             {
-                return
-                    signed.Call is { Grain: "", Call: nameof(GrainCall.ReadHistory) }
-                    && SignedOutcome.TryGetValue(call.Result.Data, out var page)
-                    ? HistoryJson.Decode(page.Span)
+                return signed is { IsRead: true, Grain: "", Method: nameof(GrainCall.ReadHistory) }
+                    ? HistoryJson.Decode(call.Result.Data.Span)
                     : null;
             }
 

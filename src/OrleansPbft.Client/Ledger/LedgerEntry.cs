@@ -14,7 +14,7 @@ namespace OrleansPbft;
 /// <param name="Index">The entry's index in the ledger, from 0.</param>
 /// <param name="Sequence">The sequence number of the operation's batch.</param>
 /// <param name="Time">The time that the replicas agreed on for the operation's batch, in UTC.</param>
-/// <param name="Client">The client that signed the operation.</param>
+/// <param name="Client">The client that signed the operation. For a call that a user has signed, that is the relay.</param>
 /// <param name="Call">
 /// The operation and its result. Null if they were erased, or if the reader may not see them.
 /// </param>
@@ -27,12 +27,19 @@ public sealed record LedgerEntry(
 )
 {
     /// <summary>The time for display, with microseconds.</summary>
-    internal string TimeText => Time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
+    internal string TimeText => Format(Time);
+
+    internal static string Format(DateTimeOffset time) =>
+        time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 
     /// <exception cref="InvalidDataException">
     /// The body (the encoded call and result) does not match the digest in the entry's Merkle leaf.
     /// </exception>
-    internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
+    internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body) =>
+        AsRecorded(index, leaf, body).WithSignedCall();
+
+    /// <summary>Like <see cref="Of"/>, without parsing the call.</summary>
+    internal static LedgerEntry AsRecorded(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
     {
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
             throw new InvalidDataException("Its call or result was changed: they do not have the digest in its leaf.");
@@ -43,11 +50,29 @@ public sealed record LedgerEntry(
         var result = read.Result with { LedgerIndex = index };
         return entry with { Call = new(read.Service, read.Operation, result) { IsAbridged = read.IsAbridged } };
     }
+
+    /// <summary>Unwraps a recorded <see cref="SignedOutcome"/>, whose status would let a failure pass for a success.</summary>
+    internal LedgerEntry WithSignedCall()
+    {
+        if (
+            Call is not { Service: GrainCall.Service, IsAbridged: false, Result.Status: ExecutionStatus.Done }
+            || SignedCall.TryParse(Call.Operation.Span) is not { } token
+        )
+            return this;
+        var (kind, result, ranAt) = SignedOutcome.Read(Call.Result.Data);
+        var signed = new SignedCallInfo(token)
+        {
+            Outcome = kind,
+            Time = ranAt?.ToDateTimeOffset() ?? Time,
+            IsRepetition = ranAt is not null,
+        };
+        return this with { Call = Call with { Result = result with { LedgerIndex = Index }, SignedCall = signed } };
+    }
 }
 
 /// <summary>An operation and its result.</summary>
 /// <param name="Service">The name of the called service. Empty if the operation addressed no valid service.</param>
-/// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON.</param>
+/// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON, or a user's JWS.</param>
 /// <param name="Result">Its result. Unless the status is <see cref="ExecutionStatus.Done"/>, nothing changed.</param>
 public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
 {
@@ -62,6 +87,12 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     /// truncated to 256 bytes.
     /// </summary>
     public bool IsAbridged { get; init; }
+
+    /// <summary>
+    /// The call that a user has signed. Its <see cref="Result"/> is then that of an ordinary call: the value, or a
+    /// rejection. Null for any other operation, for an attempt without a final outcome, and if <see cref="IsAbridged"/>.
+    /// </summary>
+    public SignedCallInfo? SignedCall { get; internal init; }
 
     /// <summary>The operation as readable text, such as <c>Account["alice"].Deposit(100)</c>.</summary>
     public string OperationText =>
@@ -140,7 +171,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     {
         try
         {
-            var signed = SignedCall.TryParse(Operation.Span);
+            var signed = Client.SignedCall.TryParse(Operation.Span);
             var call = signed?.Call ?? JsonSerializer.Deserialize<GrainCall>(Operation.Span, GrainClient.Json);
             if (
                 call is null
@@ -153,9 +184,10 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
             var user = call.User is null ? "" : $" for the user {JsonSerializer.Serialize(call.User.Name, Readable)}";
             var signer =
                 signed is null ? ""
-                : Result.Status == ExecutionStatus.Done ? $", signed by {signed.Signer}"
+                : SignedCall is not null ? $", signed by {signed.Signer}"
                 : ", in a token whose signer and outcome this entry does not prove";
-            return $"{grain}{call.Call}({string.Join(", ", call.Args.Select(Describe))}){user}{id}{signer}";
+            var repetition = SignedCall is { IsRepetition: true } ? "a repetition of " : "";
+            return $"{repetition}{grain}{call.Call}({string.Join(", ", call.Args.Select(Describe))}){user}{id}{signer}";
         }
         catch (Exception malformed) when (malformed is JsonException or InvalidOperationException)
         {

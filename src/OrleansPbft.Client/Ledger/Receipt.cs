@@ -107,14 +107,11 @@ public sealed class Receipt
     public VerifiedReceipt Verify(ClusterInfo trusted)
     {
         ArgumentNullException.ThrowIfNull(trusted);
-        var (epoch, signers) = Checkpoint.Verify(trusted);
-        if (MerkleLog.ComputeRoot(Leaf.Hash, Index, Checkpoint.Note.Size, Path) != Checkpoint.Note.Root)
-            throw new InvalidDataException(
-                "Its entry is not in the ledger that was signed. Its client, time, index or inclusion proof was changed."
-            );
-        return new(LedgerEntry.Of(Index, Leaf, Body), trusted.Id, epoch.Epoch, epoch.NamesOf(signers))
+        var (recorded, epoch, signers) = VerifyEntry(trusted);
+        var entry = recorded.WithSignedCall();
+        return new(entry, trusted.Id, epoch.Epoch, epoch.NamesOf(signers))
         {
-            History = HistoryProof.FindPage(this),
+            History = HistoryProof.FindPage(entry.Call),
             ClientName = epoch.Configuration?.Clients.FirstOrDefault(client => client.Key.ClientId == Leaf.Client).Name,
         };
     }
@@ -138,9 +135,23 @@ public sealed class Receipt
         );
     }
 
+    /// <summary>Like <see cref="Verify(ClusterInfo)"/>, without parsing the call.</summary>
+    internal (LedgerEntry Entry, ClusterInfo Epoch, ReplicaSet Signers) VerifyEntry(ClusterInfo trusted)
+    {
+        var (epoch, signers) = Checkpoint.Verify(trusted);
+        if (MerkleLog.ComputeRoot(Leaf.Hash, Index, Checkpoint.Note.Size, Path) != Checkpoint.Note.Root)
+            throw new InvalidDataException(
+                "Its entry is not in the ledger that was signed. Its client, time, index or inclusion proof was changed."
+            );
+        return (LedgerEntry.AsRecorded(Index, Leaf, Body), epoch, signers);
+    }
+
     internal static bool IsReceipt(string text) => text.StartsWith(Format, StringComparison.Ordinal);
 
     internal Receipt WithBody(ReadOnlyMemory<byte> body) => new(Index, Leaf, body, Path, Checkpoint);
+
+    internal Receipt WithEpochs(EpochCertificate[] epochs) =>
+        new(Index, Leaf, Body, Path, Checkpoint with { Epochs = epochs });
 }
 
 /// <summary>The facts that a verified receipt proves.</summary>
@@ -170,7 +181,14 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
                     + string.Join("\n  ", HistoryText.Describe(page, Cluster))
             : Entry.Call is { } call ? $"called\n  {call.OperationText}\nThe result was\n  {call.ResultText}"
             : "made a call.\nThe receipt does not say which one: that was erased, or withheld from whoever got it.";
-        return $"At {Entry.TimeText}, the client {client} {what}\n"
+        var signed = Entry.Call?.SignedCall;
+        var who = signed is null ? $"the client {client}" : $"the key {signed.Signer}, through the relay {client},";
+        return $"At {Entry.TimeText}, {who} {what}\n"
+            + (
+                signed is { IsRepetition: true }
+                    ? $"The call did not run again. That is its result from {LedgerEntry.Format(signed.Time)}.\n"
+                    : ""
+            )
             + $"This is entry {Entry.Index} in the ledger of the cluster {Cluster}.\n"
             + $"It is signed by a quorum of epoch {Epoch}: {string.Join(", ", Signers)}.";
     }

@@ -118,6 +118,6 @@ public static class ReceiptClientExtensions
     {
         ArgumentNullException.ThrowIfNull(client);
         _ = new LedgerClient(client);
-        return new(client, ordersReads: true);
+        return new(client, ordersReads: !client.Signer.OrdersReads);
     }
 }

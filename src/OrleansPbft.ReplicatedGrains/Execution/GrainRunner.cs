@@ -197,6 +197,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var request = signed.Call;
         var guard = new SignedCallGuard(signed, FindMethod(request), Values, ordered.Context);
         guard.Authenticate(_settings);
+        if (!signed.Claims.IsRead)
+            call.Steps += CallDigest.StepsOf(request);
         if (guard.TryGetOutcome(out var outcome))
             return Encode(call, ordered, outcome);
         guard.RequireRunnable();
@@ -204,6 +206,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             if (signed.Claims.IsRead && !IsReadOnly(request))
                 throw new OperationRejectedException("The call was signed as a read, but names no [ReadOnly] method.");
+            if (!signed.Claims.IsRead && request.Grain.Length == 0)
+                throw new OperationRejectedException("A built-in call must be signed as a read.");
             UpdateIndexes(call, ordered);
             var size = Values.Size;
             var value = InTransaction(call, signed.Signer, transaction =>
@@ -211,21 +215,27 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 transaction.Relay = ordered.Context.Client;
                 return Dispatch(call, request, transaction);
             });
-            outcome = Done(SignedOutcome.Returned(value.Span)).Data;
+            outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
+            // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
+            var isExempt = ordered.Context.IsStateFull && HistoryLimits.IsDeletion(Values.ChangesSince(call.Start));
             guard.Spend(outcome.Span);
-            RequireQuota(ordered, size, call.Start);
+            if (!isExempt)
+                RequireQuota(ordered, size, call.Start);
             return CompleteCall(call, ordered, request, outcome);
         }
         // A full state has no room for the id of a failed call. That call stays open until it expires.
         catch (Exception failure)
             when (!ReplicatedState.IsOfThisMachine(failure) && (signed.Claims.IsRead || !ordered.Context.IsStateFull))
         {
-            Values.RollbackTo(call.Start);
             ordered.OnFailed(failure);
-            var failed = SignedOutcome.Failed(
-                ResultOf(call, request.Encode(), failure).Data.Span,
-                options.MaxResultDataBytes
-            );
+            var tried = Fail(ResultOf(call, request.Encode(), failure).Data.Span);
+            return tried.Outcome.Length <= options.MaxOutcomeBytes ? tried : Fail(reason: []);
+        }
+
+        TriedCall Fail(ReadOnlySpan<byte> reason)
+        {
+            Values.RollbackTo(call.Start);
+            var failed = SignedOutcome.Failed(reason, options.MaxResultDataBytes - SignedOutcome.RepetitionBytes);
             guard.Spend(failed);
             return Encode(call, new(ordered.Context), failed);
         }
@@ -348,6 +358,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private ReadOnlyMemory<byte> DispatchOnce(RunningCall call, GrainCall request, GrainTransaction transaction)
     {
         var method = FindMethod(request);
+        call.Steps += CallDigest.StepsOf(request);
         var hasRun = false;
         var result = new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, method, () =>
         {
@@ -510,11 +521,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return _encoder.Encode(Done(result), _store.State.Header, _notes.WrittenSpan, Values.ChangesSince(call.Start));
     }
 
-    private OperationResult Done(ReadOnlyMemory<byte> result) =>
-        result.Length <= options.MaxResultDataBytes
+    private OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>
+        result.Length <= options.MaxResultDataBytes - reservedBytes
             ? new(ExecutionStatus.Done, result)
             : throw new ResultTooLargeException(
-                $"The result has {result.Length} bytes, and may have {options.MaxResultDataBytes}."
+                $"The result has {result.Length} bytes, and may have {options.MaxResultDataBytes - reservedBytes}."
             );
 
     private OperationResult ResultOf(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)

@@ -405,7 +405,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var caller =
             Caller is not { } client ? "scheduled work without a caller"
             : User is null ? $"the client {client}"
-            : $"the user {User.Name} of the client {client}";
+            : $"the user {User.Name} of the client {client}, whose grant limits the user's roles";
         var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
         throw _calls.MarkDeterministic(
             new UnauthorizedAccessException($"{call} is only for {allowed}. The call came from {origin}.")

@@ -38,20 +38,25 @@ internal sealed class SignedCallGuard(
     /// <exception cref="OperationRejectedException">An eviction could falsify the answer.</exception>
     public bool TryGetOutcome(out ReadOnlyMemory<byte> outcome)
     {
-        if (!signed.Claims.IsRead && _ids.Find(signed.Call, Digest) is { } spent && spent.At < signed.ExpiresAt)
+        var found = signed.Claims.IsRead ? null : _ids.Find(signed.Call, Digest);
+        if (found is { } spent && spent.At < signed.ExpiresAt)
         {
             // An earlier token has spent this id. Once that is evicted, this token could run, or seem to have expired.
             if (spent.At.Plus(IdempotencyStore.Retention) < EndOfProof)
                 throw new OperationRejectedException(
                     "The call's id was spent too long ago to be repeated. Read whether the first call has run."
                 );
-            outcome = spent.Result ?? SignedOutcome.Conflict;
+            outcome = spent.Result is { } stored ? SignedOutcome.Repeated(stored, spent.At) : SignedOutcome.Conflict;
             return true;
         }
 
         if (context.Timestamp >= EndOfProof)
             throw new OperationRejectedException(
                 $"The call expired more than {SignedCall.ProofHours} hours ago, so the replicas no longer know whether it has run. If it is new, check the signer's clock."
+            );
+        if (found is not null && context.Timestamp < signed.ExpiresAt)
+            throw new OperationRejectedException(
+                "The call's id was spent before a recovery set the time back. Read whether the first call has run."
             );
         outcome = SignedOutcome.Expired;
         return context.Timestamp >= signed.ExpiresAt;

@@ -46,6 +46,10 @@ internal static class CallDigest
         }
     }
 
+    /// <summary>The price of <see cref="Of"/>. Each member has a colon, so this needs no parser.</summary>
+    public static long StepsOf(GrainCall call) =>
+        GrainPrices.StepsPerDigestMember * call.Args.Sum(static argument => 1L + argument.Json.Span.Count((byte)':'));
+
     public static bool Matches(ReadOnlySpan<char> stored, ReadOnlySpan<char> digest) =>
         stored.StartsWith(digest[..HalfChars]) || stored.EndsWith(digest[HalfChars..]);
 

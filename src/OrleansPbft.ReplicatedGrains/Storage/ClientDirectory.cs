@@ -213,7 +213,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             grant is null
                 ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
             : Domain.In(user.Name) != grant.Domain
-                ? $"The names of its users end with @{grant.Domain}, and have no other @."
+                ? $"The names of its users end with @{grant.Domain}, and have no other @. Write any other as %40."
             : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
                 ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
             : state.Contains(ByName + user.Name) ? "A client has that name."

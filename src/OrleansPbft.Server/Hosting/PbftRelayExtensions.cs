@@ -14,6 +14,7 @@ public static class PbftRelayExtensions
     /// <param name="pattern">The relay's path.</param>
     /// <returns>The routes, to which you can add authorization, CORS and rate limits.</returns>
     /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    /// <exception cref="InvalidOperationException">The host has neither a client nor a relay.</exception>
     /// <example>
     /// <code>
     /// app.MapPbftRelay("/relay");
@@ -26,14 +27,14 @@ public static class PbftRelayExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         var services = endpoints.ServiceProvider;
+        if (
+            services.GetService<IServiceProviderIsService>() is { } registered
+            && !registered.IsService(typeof(ICallRelay))
+            && !registered.IsService(typeof(PbftClient))
+        )
+            throw new InvalidOperationException("The relay needs a client. Call AddPbftClient on the host's services.");
         return RelayApi.Map(endpoints, pattern, () =>
-            services.GetService<ICallRelay>()
-            ?? new CallRelay(
-                services.GetService<PbftClient>()
-                    ?? throw new InvalidOperationException(
-                        "The relay needs a client. Call AddPbftClient on the host's services."
-                    )
-            )
+            services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<PbftClient>())
         );
     }
 }

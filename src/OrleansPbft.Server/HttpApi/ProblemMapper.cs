@@ -130,7 +130,9 @@ internal sealed class ProblemMapper : IExceptionHandler
             StatusCodes.Status413PayloadTooLarge => ("too-large", TooLarge),
             StatusCodes.Status415UnsupportedMediaType => (
                 "malformed",
-                "The body must be JSON. Send it with Content-Type: application/json."
+                context.HttpContext.Request.Path.StartsWithSegments(RelayApi.Path, StringComparison.OrdinalIgnoreCase)
+                    ? RelayApi.WrongMediaType
+                    : "The body must be JSON. Send it with Content-Type: application/json."
             ),
             StatusCodes.Status500InternalServerError => (
                 "failure",

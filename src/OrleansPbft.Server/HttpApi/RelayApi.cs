@@ -10,10 +10,12 @@ internal sealed record RelayDocument([property: JsonPropertyName("relay")] strin
 /// <summary>Serves an <see cref="ICallRelay"/>. It needs no middleware, because it also runs in applications' servers.</summary>
 internal static class RelayApi
 {
+    public const string Path = "/v1/relay";
+    public const string WrongMediaType =
+        $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
+
     public static void MapRelayApi(this IEndpointRouteBuilder endpoints, SiloServices silo) =>
-        Map(endpoints, "/v1/relay", () =>
-                new CallRelay(silo.Clients.Application.Client, silo.Clients.ApplicationKey.ClientId)
-            )
+        Map(endpoints, Path, () => new CallRelay(silo.Clients.Application.Client, silo.Clients.ApplicationKey.ClientId))
             .AllowApplication()
             .WithMetadata(OperationLimiter.Marker)
             .AddEndpointFilter(GrainsApi.RequireGrainsAsync)
@@ -24,6 +26,19 @@ internal static class RelayApi
     {
         var relay = new Lazy<ICallRelay>(create, LazyThreadSafetyMode.PublicationOnly);
         var routes = endpoints.MapGroup(pattern).WithTags("Signed calls");
+        routes.AddEndpointFilter(
+            async (invocation, next) =>
+            {
+                try
+                {
+                    return await next(invocation);
+                }
+                catch (NotSupportedException noLedger) when (!relay.IsValueCreated)
+                {
+                    return ProblemMapper.Answer(StatusCodes.Status404NotFound, "no-ledger", noLedger.Message);
+                }
+            }
+        );
         routes
             .MapGet("", async (CancellationToken cancelled) =>
                 TypedResults.Ok(new RelayDocument($"{await relay.Value.GetIdAsync(cancelled)}"))

@@ -5,8 +5,10 @@ import { CallError, OutcomeUnknownError, RelayError } from './errors.js';
 import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
 import { toJson } from './json.js';
 import type { Grains, Method } from './openapi.js';
-import { type Claims, type GrainCall, type Proven, readClaims, verifyOutcome } from './outcome.js';
+import { type Proven, readClaims, verifyOutcome } from './outcome.js';
 import type { Relay } from './relay.js';
+import { Semaphore } from './semaphore.js';
+import type { Claims, GrainCall } from './signed-call.js';
 import type { Signer } from './signer.js';
 
 const defaultLifetimeSeconds = 60;
@@ -14,6 +16,10 @@ const maxLifetimeSeconds = 300;
 const defaultTimeoutMilliseconds = 30_000;
 const maxCallIdLength = 200;
 const maxTokenLength = 128 << 10;
+/** A relay refuses more from one signer. */
+const maxCallsInFlight = 16;
+/** For so long after its expiry, the replicas know whether a token has run. */
+const proofSeconds = 12 * 3600;
 
 export interface SigningClientOptions {
   readonly cluster: Cluster;
@@ -62,7 +68,10 @@ export interface Grain<Methods extends Grains[string] = Grains[string]> {
   ): Promise<string>;
   /** Reads the grain's fields and states, if its class allows that. */
   state(options?: SendOptions): Promise<Proven<unknown>>;
-  /** Reads a page of the grain's history, if its class allows that. The receipt is a proof for others. */
+  /**
+   * Reads a page of the grain's history, if its class allows that. The receipt is a proof for others, unless a key of
+   * hundreds of characters makes its call `isAbridged`.
+   */
   history(query?: HistoryQuery, options?: SendOptions): Promise<Proven<HistoryPage>>;
 }
 
@@ -72,6 +81,7 @@ export interface Grain<Methods extends Grains[string] = Grains[string]> {
  */
 export class SigningClient<Api extends Grains = Grains> {
   readonly #options: Required<SigningClientOptions>;
+  readonly #inFlight = new Semaphore(maxCallsInFlight);
   #relayId: string | undefined;
 
   /** @throws RangeError if the lifetime is out of range. */
@@ -110,16 +120,20 @@ export class SigningClient<Api extends Grains = Grains> {
    */
   async send(token: string, options: SendOptions = {}): Promise<Proven<unknown>> {
     const { cluster, relay } = this.#options;
-    const { aud, exp } = readClaims(token);
+    const claims = readClaims(token);
+    const { aud, exp } = claims;
     const minEpoch = cluster.epoch;
     try {
       // A recovery may have lost the call, so the recovered cluster cannot say what became of it.
       if (aud !== cluster.id) throw new Error(`Only the cluster ${aud}, for which it was signed, can tell.`);
-      return await verifyOutcome(token, await relay.send(token, signalOf(options)), cluster, minEpoch);
+      const receipt = await this.#inFlight.run(() => relay.send(token, signalOf(options)), options.signal);
+      return await verifyOutcome(token, receipt, cluster, minEpoch);
     } catch (cause) {
       if (cause instanceof CallError) throw cause;
       this.#relayId = undefined; // the relay may have a new key
-      throw new OutcomeUnknownError(messageOf(cause), token, new Date(exp * 1000), { cause });
+      throw new OutcomeUnknownError(`${messageOf(cause)} ${adviceFor(claims, cluster)}`, token, new Date(exp * 1000), {
+        cause,
+      });
     }
   }
 
@@ -131,6 +145,8 @@ export class SigningClient<Api extends Grains = Grains> {
   async #sign(request: Pick<Claims, 'read' | 'call'>, { id = newCallId(), ...options }: CallOptions): Promise<string> {
     if (!(id.length >= 1 && id.length <= maxCallIdLength) || hasLoneSurrogate(id))
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
+    if (typeof request.call.args !== 'object' || request.call.args === null)
+      throw new TypeError("Pass the arguments as an object with the parameters' names, such as { cents: 100 }.");
     const { cluster, signer, lifetimeSeconds } = this.#options;
     const copy = JSON.parse(toJson(request)) as typeof request; // the caller may reuse its arguments while this waits
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
@@ -156,6 +172,13 @@ export class SigningClient<Api extends Grains = Grains> {
       throw new RelayError(`The relay did not name its key. Check its address. ${messageOf(cause)}`, { cause });
     }
   }
+}
+
+function adviceFor({ read, aud, exp }: Claims, cluster: Cluster): string {
+  if (read) return 'A read changes nothing, so you can make it again.';
+  return aud === cluster.id && Date.now() / 1000 < exp + proofSeconds
+    ? 'Send its token again, and do not sign a new call.'
+    : "This cluster can no longer tell whether the call has run. Look at the grain's history.";
 }
 
 const builtIn = (call: string, ...args: unknown[]): GrainCall => ({ grain: '', key: '', call, args });

@@ -27,6 +27,7 @@ export class Cluster {
    * @throws VerificationError if the text is malformed, or was changed.
    */
   static async parse(text: string): Promise<Cluster> {
+    if (typeof text !== 'string') throw new TypeError("Pass the cluster file's text, such as JSON.stringify(file).");
     const file = parseObject(text, 'The cluster file');
     check(
       'clusterId' in file || fileVersions.includes(file.version),
@@ -53,5 +54,13 @@ export class Cluster {
       epoch = this.#epochs[ended + 1] ??= next; // another receipt may have proven the epoch meanwhile
     }
     return epoch;
+  }
+
+  /**
+   * Returns the verified certificates that lead to a known epoch.
+   * @internal
+   */
+  certificatesUpTo(epoch: number): unknown[] {
+    return this.#epochs.slice(1, epoch + 1).map(({ certificate }) => certificate);
   }
 }

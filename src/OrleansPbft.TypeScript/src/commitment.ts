@@ -1,12 +1,12 @@
-import { type Bytes, concat, hasLoneSurrogate, littleEndian, toHex } from './bytes.js';
+import { type Bytes, concat, fromBase64, hasLoneSurrogate, littleEndian, toBase64, toHex } from './bytes.js';
 import { sha256 } from './crypto.js';
 
 const saltBytes = 32;
 
 /** All that goes into a {@link Commitment}. Keep the salt and the value secret until you reveal them. */
 export interface Opening {
-  /** From {@link Commitment.newSalt}. Use each salt once. */
-  readonly salt: Uint8Array;
+  /** From {@link Commitment.newSalt}, or its base64. Use each salt once. */
+  readonly salt: Uint8Array | string;
   /** The grain that stores the commitment, such as `Auction/lot-7`. */
   readonly grain: string;
   /** Who commits, usually the caller's name. So nobody else can copy the commitment and reveal it later. */
@@ -19,18 +19,23 @@ export interface Opening {
 export type Commitment = string;
 
 export const Commitment = {
-  /** Returns 32 random bytes. */
-  newSalt: (): Bytes => crypto.getRandomValues(new Uint8Array(saltBytes)),
+  /** Returns 32 random bytes. `JSON.stringify` writes them as base64, which {@link create} and grains accept. */
+  newSalt(): Bytes {
+    const salt = crypto.getRandomValues(new Uint8Array(saltBytes));
+    return Object.defineProperty(salt, 'toJSON', { value: () => toBase64(salt) });
+  },
 
   /**
    * Computes the same commitment as `Commitment.Create` in .NET.
-   * @throws RangeError if the salt does not have 32 bytes, or a string has a lone surrogate.
+   * @throws RangeError if the salt does not have 32 bytes, the grain lacks its type, or a string has a lone surrogate.
    * @throws TypeError if a part is neither a string nor a `Uint8Array`.
    */
   async create({ salt, grain, committer, value }: Opening): Promise<Commitment> {
-    if (!(salt instanceof Uint8Array) || salt.length !== saltBytes)
-      throw new RangeError(`A salt has ${saltBytes} bytes. Get one from Commitment.newSalt().`);
-    return toHex(await sha256(...['OrleansPbft commitment v1', salt, grain, committer, value].map(withLength)));
+    if (typeof grain !== 'string' || grain.indexOf('/') < 1)
+      throw new RangeError("A commitment's grain is its type, a slash and its key, such as 'Auction/lot-7'.");
+    return toHex(
+      await sha256(...['OrleansPbft commitment v1', readSalt(salt), grain, committer, value].map(withLength)),
+    );
   },
 
   /** Returns whether a commitment was made from an opening. It throws like {@link create}. */
@@ -38,6 +43,15 @@ export const Commitment = {
     return commitment === (await Commitment.create(opening));
   },
 };
+
+function readSalt(salt: unknown): Uint8Array {
+  if (salt instanceof Uint8Array && salt.length === saltBytes) return salt;
+  if (typeof salt === 'string' && /^[A-Za-z0-9+/]{42}[AEIMQUYcgkosw048]=$/.test(salt))
+    return fromBase64(salt, 'A salt');
+  throw new RangeError(
+    `A salt has ${saltBytes} bytes, as a Uint8Array or in base64. Only the salt with which a commitment was made opens it.`,
+  );
+}
 
 function withLength(field: unknown): Bytes {
   if (typeof field !== 'string' && !(field instanceof Uint8Array))

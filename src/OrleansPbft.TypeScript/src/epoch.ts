@@ -32,6 +32,8 @@ export interface Epoch {
   /** Empty in a local cluster. */
   readonly settings: Settings;
   readonly settingsDigest: Bytes;
+  /** Proves this epoch from the previous one. Epoch 0 has none. */
+  readonly certificate?: object;
 }
 
 export const keyIdBytes = 4;
@@ -63,7 +65,8 @@ export async function followEpoch(current: Epoch, certificate: unknown): Promise
   const number = current.settings.get('epoch');
   check(number !== undefined, 'The receipt names epochs, and a local cluster has none.');
   const { changes, state } = asObject(certificate, "An epoch's certificate");
-  const header = await verifyState(current, asObject(state, "An epoch's last state"));
+  const last = asObject(state, "An epoch's last state");
+  const header = await verifyState(current, last);
 
   const settings = applyChanges(current.settings, changes)
     .set('epoch', String(Number(number) + 1))
@@ -71,8 +74,16 @@ export async function followEpoch(current: Epoch, certificate: unknown): Promise
     .set('cluster', current.settings.get('cluster') ?? toHex(current.id));
   const digest = await digestOf(settings);
   check(areEqual(digest, readNextDigest(header)), `The members of epoch ${number} have not signed these changes.`);
+  // No signature covers other members, or changes without an effect, and stricter verifiers refuse both.
+  const effective = Object.entries(asObject(changes, 'The settings')).filter(
+    ([name]) => !['epoch', 'previous', 'cluster'].includes(name) && settings.get(name) !== current.settings.get(name),
+  );
+  const verified = {
+    changes: Object.fromEntries(effective),
+    state: { sequence: Number(last.sequence), header: last.header, signatures: last.signatures },
+  };
   // A quorum includes a correct replica, so the new settings have passed the cluster's own rules.
-  return fromSettings(settings, digest);
+  return { ...(await fromSettings(settings, digest)), certificate: verified };
 }
 
 /** Checks that a quorum has signed CHECKPOINT messages for a state, and returns the state's header. */

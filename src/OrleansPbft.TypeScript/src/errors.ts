@@ -35,7 +35,7 @@ export class OutcomeUnknownError extends PbftError {
     readonly expiresAt: Date,
     options?: ErrorOptions,
   ) {
-    super(`The call's outcome is unknown. Send its token again, and do not sign a new call. ${reason}`, options);
+    super(`The call's outcome is unknown. ${reason}`, options);
   }
 }
 

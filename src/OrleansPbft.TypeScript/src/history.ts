@@ -1,8 +1,9 @@
 import { check, fromUtf8 } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { parseObject } from './json.js';
-import { type Proven, grainService, readClaims } from './outcome.js';
+import type { Proven } from './outcome.js';
 import { verifyReceipt } from './receipt.js';
+import { grainService } from './signed-call.js';
 
 /** Selects entries of a grain's history. The default is the newest 50. */
 export interface HistoryQuery {
@@ -84,7 +85,7 @@ export const readHistory = 'ReadHistory';
  */
 export async function verifyHistoryProof(text: string, cluster: Cluster): Promise<Proven<HistoryPage>> {
   const receipt = await verifyReceipt(text, cluster);
-  const { call } = receipt;
+  const { call, signedCall } = receipt;
   const problem = 'The receipt does not show a successful read of a history.';
   check(call?.service === grainService && call.status === 'done', problem);
   check(
@@ -93,14 +94,14 @@ export async function verifyHistoryProof(text: string, cluster: Cluster): Promis
   );
 
   // Only the operation tells a history apart, because any grain can return JSON that looks like a page.
-  const operation = fromUtf8(call.operation);
-  const isToken = operation.startsWith('e'); // the base64 of a brace, with which no JSON begins
-  const called = isToken ? readClaims(operation).call : parseObject(operation, "The receipt's call");
+  if (signedCall) {
+    check(signedCall.outcome === 'returned' && signedCall.isRead, problem);
+    check(signedCall.grain === '' && signedCall.method === readHistory, problem);
+    return toPage({ value: signedCall.value, receipt });
+  }
+  const called = parseObject(fromUtf8(call.operation), "The receipt's call");
   check(called.grain === '' && called.call === readHistory, problem);
-
-  const result = parseObject(fromUtf8(call.result), "The call's result");
-  check(!isToken || result.outcome === 'returned', problem);
-  return toPage({ value: isToken ? result.value : result, receipt });
+  return toPage({ value: parseObject(fromUtf8(call.result), "The call's result"), receipt });
 }
 
 /** A quorum has signed the value as a page, so its shape needs no check. */

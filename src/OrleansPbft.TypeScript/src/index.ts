@@ -7,4 +7,5 @@ export type { GrainsOf } from './openapi.js';
 export type { Proven } from './outcome.js';
 export { type LedgerCall, type VerifiedReceipt, verifyReceipt } from './receipt.js';
 export { HttpRelay, type Relay } from './relay.js';
+export type { Outcome, SignedCall } from './signed-call.js';
 export { type SignCallback, Signer } from './signer.js';

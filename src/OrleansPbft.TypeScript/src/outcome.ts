@@ -3,34 +3,16 @@ import { decodeJwt } from 'jose';
 import { areEqual, check, fromUtf8, toUtf8 } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { sha256 } from './crypto.js';
-import { CallExpiredError, CallFailedError, CallIdConflictError, type GrainException } from './errors.js';
+import { CallExpiredError, CallFailedError, CallIdConflictError } from './errors.js';
 import { parseObject } from './json.js';
 import { type VerifiedReceipt, verifyReceipt } from './receipt.js';
-
-export const grainService = 'Grains';
+import { type Claims, grainService, toOutcome } from './signed-call.js';
 
 /** A result, with the receipt that proves it. */
 export interface Proven<Value> {
   /** A number that a double cannot hold is a string with its digits. A method without a result gives null. */
   readonly value: Value;
   readonly receipt: VerifiedReceipt;
-}
-
-export interface GrainCall {
-  readonly grain: string;
-  readonly key: string;
-  readonly call: string;
-  readonly args: unknown;
-}
-
-/** The payload of a token. */
-export interface Claims {
-  readonly aud: string;
-  readonly relay: string;
-  readonly jti: string;
-  readonly exp: number;
-  readonly read: boolean;
-  readonly call: GrainCall;
 }
 
 /** Decodes a token without verifying it. */
@@ -54,7 +36,7 @@ export async function verifyOutcome(
   minEpoch: number,
 ): Promise<Proven<unknown>> {
   const receipt = await verifyReceipt(text, cluster);
-  const { call } = receipt;
+  const { call, signedCall } = receipt;
   // The keys of an ended epoch may have been replaced because they were stolen.
   check(receipt.epoch >= minEpoch, `The receipt is signed by epoch ${receipt.epoch}, which has ended.`);
   check(call?.service === grainService, 'The receipt shows no call of a grain.');
@@ -64,28 +46,24 @@ export async function verifyOutcome(
   );
 
   // A relay can provoke any other status, show its true receipt, and have the call run later.
-  if (call.status !== 'done') {
+  if (!signedCall && call.status !== 'done') {
     const [reason = ''] = fromUtf8(call.result).split('\0'); // an exception's details follow the zero
     throw new Error(`This attempt ended with the status '${call.status}'. ${reason}`);
   }
 
-  const { outcome, value, message, exception } = parseObject(fromUtf8(call.result), "The call's result");
-  switch (outcome) {
+  // Of an abridged call, only who has the token knows that it was signed.
+  const result = signedCall ?? toOutcome(parseObject(fromUtf8(call.result), "The call's result"));
+  switch (result.outcome) {
     case 'returned':
-      return { value, receipt };
+      return { value: result.value, receipt };
     case 'failed':
-      throw new CallFailedError(String(message), receipt, withoutAssembly(exception as GrainException | undefined));
+      throw new CallFailedError(result.message, receipt, result.exception);
     case 'expired':
       throw new CallExpiredError(
-        "The call expired before it ran. Check this machine's clock, and call again.",
+        "The call expired before it ran. Check this machine's clock, and call again, with the same id if you gave one.",
         receipt,
       );
     case 'conflict':
       throw new CallIdConflictError("Another call has spent this call's id. Give each call its own id.", receipt);
-    default:
-      throw new Error('The receipt has an unknown kind of outcome. Use a newer release.');
   }
 }
-
-const withoutAssembly = (exception?: GrainException) =>
-  exception && { ...exception, type: exception.type.replace(/,.*/, '') };

@@ -4,10 +4,13 @@ import {
   Reader,
   areEqual,
   check,
+  concat,
   digestBytes,
   fromBase64,
   fromUtf8,
   idBytes,
+  littleEndian,
+  toBase64,
   toHex,
   toUtf8,
 } from './bytes.js';
@@ -15,6 +18,7 @@ import type { Cluster } from './cluster.js';
 import { fromDer, isSignedBy, sha256 } from './crypto.js';
 import { type Epoch, keyIdBytes } from './epoch.js';
 import { asArray, asCounter, parseJson } from './json.js';
+import { type SignedCall, grainService, isToken, readSignedCall } from './signed-call.js';
 
 const format = 'c2sp.org/tlog-proof@v1';
 const maxSignatures = 100;
@@ -28,17 +32,18 @@ const statuses = ['done', 'failed', 'rejected', 'resultTooLarge', 'notAgreed', '
 export interface LedgerCall {
   /** The called service, such as `Grains`. */
   readonly service: string;
+  /** Unless it is `done`, nothing changed. A signed call that has failed, expired or met a conflict is `rejected`. */
   readonly status: (typeof statuses)[number];
-  /** If true, {@link operation} is only the SHA-256 of the operation, and the reason for a refusal may be cut. */
+  /** If true, nothing changed, whatever the status. {@link operation} is only a SHA-256, and a reason may be cut. */
   readonly isAbridged: boolean;
-  /** For grains, JSON in UTF-8. */
+  /** For grains, JSON or a token in UTF-8. */
   readonly operation: Bytes;
   readonly result: Bytes;
 }
 
 /** The facts that a receipt proves. */
 export interface VerifiedReceipt {
-  /** The receipt itself, which anybody with the cluster file can verify again. */
+  /** The receipt with only verified certificates and signatures, so that any version of the cluster file verifies it. */
   readonly text: string;
   /** The id of the cluster. */
   readonly cluster: string;
@@ -56,19 +61,25 @@ export interface VerifiedReceipt {
   readonly client: string;
   /** Undefined if the call was erased or withheld. */
   readonly call: LedgerCall | undefined;
+  /** What a user has signed. Undefined for other calls, for abridged ones, and for an attempt without an outcome. */
+  readonly signedCall: SignedCall | undefined;
 }
 
 /**
- * Verifies a receipt, without using the network.
+ * Verifies a receipt, without using the network. A valid receipt can also prove that a call has failed.
  * @param text A C2SP `tlog-proof`.
  * @throws VerificationError if the receipt is malformed, was changed, is of another cluster, or lacks a quorum.
  */
 export async function verifyReceipt(text: string, cluster: Cluster): Promise<VerifiedReceipt> {
   const { leaf, body, certificates, index, path, checkpoint } = parseReceipt(text);
-  check(checkpoint.origin === `orleanspbft/${cluster.id}`, `The receipt is not of the cluster ${cluster.id}.`);
+  check(
+    checkpoint.origin === `orleanspbft/${cluster.id}`,
+    `The receipt is not of the cluster ${cluster.id}. If that was recovered or founded again, get the new cluster file from its members.`,
+  );
 
   const epoch = await cluster.follow(certificates);
-  const signers = await findSigners(checkpoint, epoch);
+  const signatures = await findSignatures(checkpoint, epoch);
+  const signers = epoch.members.map(({ name }) => name).filter((name) => signatures.has(name));
   check(
     signers.length >= epoch.quorum,
     `Only ${signers.length} members of epoch ${certificates.length} have signed the receipt, and ${epoch.quorum} must.`,
@@ -77,8 +88,36 @@ export async function verifyReceipt(text: string, cluster: Cluster): Promise<Ver
 
   const { bodyDigest, ...entry } = readLeaf(leaf);
   check(body.length === 0 || areEqual(await sha256(body), bodyDigest), "The receipt's call or result was changed.");
+  const epochs = certificates.length === 0 ? '' : JSON.stringify(cluster.certificatesUpTo(certificates.length));
+  const lines = [
+    format,
+    `extra ${toBase64(concat(leaf, littleEndian(body.length, 4), body, epochs))}`,
+    `index ${index}`,
+    ...path.map(toBase64),
+    '',
+    fromUtf8(checkpoint.message),
+    ...new Set(signatures.values()),
+    '',
+  ];
+  const called = await readCall(body, entry.time);
+  return {
+    text: lines.join('\n'),
+    cluster: cluster.id,
+    epoch: certificates.length,
+    signers,
+    index,
+    ...entry,
+    ...called,
+  };
+}
+
+/** The ledger has each outcome of a signed call as `done`, which would let a failure pass for a success. */
+async function readCall(body: Bytes, time: Date): Promise<Pick<VerifiedReceipt, 'call' | 'signedCall'>> {
   const call = body.length === 0 ? undefined : readBody(body);
-  return { text, cluster: cluster.id, epoch: certificates.length, signers, index, ...entry, call };
+  if (call?.service !== grainService || call.status !== 'done' || call.isAbridged || !isToken(call.operation))
+    return { call, signedCall: undefined };
+  const signedCall = await readSignedCall(call.operation, call.result, time);
+  return { call: { ...call, status: signedCall.outcome === 'returned' ? 'done' : 'rejected' }, signedCall };
 }
 
 function parseReceipt(text: string) {
@@ -115,7 +154,7 @@ function parseCheckpoint([origin = '', size = '', root = '', separator = '', ...
     message: toUtf8(`${origin}\n${size}\n${root}\n`),
     signatures: signatures.map((line) => {
       const [, name, signature] = /^— ([^ ]+) ([^ ]+)$/.exec(line) ?? [];
-      return { name, bytes: fromBase64(signature, 'A signature of the receipt') };
+      return { line, name, bytes: fromBase64(signature, 'A signature of the receipt') };
     }),
   };
 }
@@ -126,10 +165,10 @@ function parseHash(line: string): Bytes {
   return hash;
 }
 
-/** Ignores the signatures of unknown keys, and refuses a wrong signature of a known key. */
-async function findSigners({ origin, message, signatures }: Checkpoint, epoch: Epoch): Promise<string[]> {
-  const signers = new Set<string>();
-  for (const { bytes } of signatures.filter(({ name }) => name === origin)) {
+/** Maps members to their lines. Ignores the signatures of unknown keys, and refuses a wrong signature of a known key. */
+async function findSignatures({ origin, message, signatures }: Checkpoint, epoch: Epoch): Promise<Map<string, string>> {
+  const lines = new Map<string, string>();
+  for (const { line, bytes } of signatures.filter(({ name }) => name === origin)) {
     const signature = fromDer(bytes.subarray(keyIdBytes));
     // A key id is so short that a faulty member can make a key with another member's id. So all matches are tried.
     const named = epoch.members.filter(({ keyId }) => areEqual(keyId, bytes.subarray(0, keyIdBytes)));
@@ -138,9 +177,9 @@ async function findSigners({ origin, message, signatures }: Checkpoint, epoch: E
       if (signature && (await isSignedBy(votingKey, signature, message))) valid.push(name);
     }
     check(named.length === 0 || valid.length > 0, "A member's signature is not valid for the receipt's checkpoint.");
-    for (const name of valid) signers.add(name);
+    for (const name of valid) lines.set(name, line);
   }
-  return epoch.members.map(({ name }) => name).filter((name) => signers.has(name));
+  return lines;
 }
 
 /** Verifies an inclusion proof (RFC 9162, section 2.1.3.2). */

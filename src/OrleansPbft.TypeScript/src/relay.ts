@@ -36,7 +36,10 @@ export class HttpRelay implements Relay {
 
   async #request(request: RequestInit): Promise<string> {
     const response = await fetch(this.#url, { ...this.#options, ...request }).catch((cause: unknown) => {
-      throw new RelayError(`The relay at ${String(this.#url)} did not answer (${String(cause)}).`, { cause });
+      throw new RelayError(
+        `The relay at ${String(this.#url)} did not answer (${String(cause)}). A page of another origin needs the relay's CORS.`,
+        { cause },
+      );
     });
     const { ok, status } = response;
     const text = await readText(response);

@@ -1,6 +1,6 @@
-import { CompactSign, base64url } from 'jose';
-import { type Bytes, toHex, toUtf8 } from './bytes.js';
-import { computeId, ecdsa, exportKey, fromDer, isSignedBy, keyBytes, subtle } from './crypto.js';
+import { CompactSign, base64url, exportJWK, importPKCS8 } from 'jose';
+import { type Bytes, concat, toHex, toUtf8 } from './bytes.js';
+import { computeId, ecdsa, exportKey, fromDer, importKey, isSignedBy, keyBytes, subtle } from './crypto.js';
 
 /** Signs a message, not its digest, with ECDSA, P-256 and SHA-256. The signature is r ‖ s in 64 bytes, or DER. */
 export type SignCallback = (message: Bytes) => Promise<Uint8Array | ArrayBuffer>;
@@ -34,6 +34,21 @@ export class Signer {
    */
   static fromKeyPair({ publicKey, privateKey }: CryptoKeyPair): Promise<Signer> {
     return Signer.#create(publicKey, privateKey);
+  }
+
+  /**
+   * Signs with a stored key.
+   * @param pem An unencrypted P-256 key in PKCS #8, which begins with `-----BEGIN PRIVATE KEY-----`.
+   * @throws TypeError for any other text.
+   */
+  static async fromPem(pem: string): Promise<Signer> {
+    const privateKey = await importPKCS8(pem, 'ES256', { extractable: true }).catch((cause: unknown) => {
+      throw new TypeError("Pass the text of an unencrypted P-256 key in PKCS #8. 'openssl pkey' converts to that.", {
+        cause,
+      });
+    });
+    const { x = '', y = '' } = await exportJWK(privateKey);
+    return Signer.#create(await importKey(concat(base64url.decode(x), base64url.decode(y))), privateKey);
   }
 
   /**
@@ -71,7 +86,8 @@ export class Signer {
     return `${input}.${base64url.encode(await this.#sign(toUtf8(input)))}`;
   }
 
-  static async #create(publicKey: CryptoKey, privateKey: CryptoKey | SignCallback): Promise<Signer> {
+  static async #create(publicKey: CryptoKey | undefined, privateKey: CryptoKey | SignCallback): Promise<Signer> {
+    if (!publicKey) throw new TypeError('A signer needs the public key too. For a stored private key, use fromPem.');
     const { name, namedCurve } = { ...(publicKey.algorithm as EcKeyAlgorithm) };
     if (name !== ecdsa.name || namedCurve !== ecdsa.namedCurve || publicKey.type !== 'public' || !publicKey.extractable)
       throw new TypeError('A signer needs an extractable public CryptoKey for ECDSA with P-256.');

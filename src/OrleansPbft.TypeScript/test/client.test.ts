@@ -6,6 +6,7 @@ import {
   CallExpiredError,
   CallFailedError,
   CallIdConflictError,
+  Cluster,
   Commitment,
   OutcomeUnknownError,
   RelayError,
@@ -49,6 +50,29 @@ test('a callback may sign in either encoding, but only with the right key', asyn
   }
 });
 
+test('a stored key signs, and is the same user each time', async () => {
+  const pem = fake.members[0]?.key ?? '';
+  const signer = await Signer.fromPem(pem);
+  await compactVerify(await (await accountWith('', signer)).sign('Close'), EmbeddedJWK);
+  assert.equal((await Signer.fromPem(pem)).id, signer.id);
+  await assert.rejects(Signer.fromPem('nonsense'), /PKCS #8/);
+  // @ts-expect-error: JavaScript can pass one key.
+  await assert.rejects(Signer.fromKeyPair((await Signer.generateKeyPair()).privateKey), /use fromPem/);
+});
+
+test("calls beyond the relay's limit wait in the client, until their signal aborts", async () => {
+  let sent = 0;
+  const send = () => Promise.reject(new Error(`Call ${++sent} is refused.`));
+  const client = await fake.connect({ getId: () => Promise.resolve(relayId), send });
+  const token = await account.sign('Close');
+  const abort = new AbortController();
+  const calls = Array.from({ length: 50 }, (_, i) => client.send(token, i === 20 ? { signal: abort.signal } : {}));
+  assert.equal(sent, 16);
+  abort.abort();
+  await Promise.all(calls.map((call) => assert.rejects(call, OutcomeUnknownError)));
+  await assert.rejects(client.grain('Account', 'ada').read('Balance'), /Call 50 is refused. A read changes nothing/);
+});
+
 test('arguments keep their digits and bytes', async () => {
   const token = await account.sign('Save', [2n ** 63n - 1n, 0.1, NaN, Buffer.of(1, 255), new Date(0)]);
   assert.deepEqual(argumentsOf(token), ['9223372036854775807', 0.1, 'NaN', 'Af8=', '1970-01-01T00:00:00.000Z']);
@@ -83,6 +107,7 @@ test('a long call is recognized by its hash', async () => {
 test('each final failure has its own error', async () => {
   const callWith = async (result: object) => (await accountWith(JSON.stringify(result))).call('Close');
   await assert.rejects(callWith({ outcome: 'expired' }), CallExpiredError);
+  await assert.rejects(callWith({ outcome: 'expired' }), /with the same id/);
   await assert.rejects(callWith({ outcome: 'conflict' }), CallIdConflictError);
   await assert.rejects(callWith({ outcome: 'failed', message: 'No.' }), { message: 'No.', exception: undefined });
   const exception = { type: 'Bank.OverdraftException, Bank', fields: { cents: 5 } };
@@ -111,6 +136,9 @@ test('wrong input gets an error that says what to do', async () => {
   await assert.rejects(account.call('Close', {}, { id: '' }), /1 to 200 characters/);
   await assert.rejects((await fake.connect(() => '')).send('nonsense'), /not the token/);
   await assert.rejects((await Signer.fromKeyPair(await Signer.generateKeyPair())).createConsent('a:b'), RangeError);
+  for (const args of [1, null]) await assert.rejects(account.call('Withdraw', args), /as an object/);
+  // @ts-expect-error: JavaScript can pass the parsed file.
+  await assert.rejects(Cluster.parse({}), /JSON.stringify/);
   const otherCurve = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-384' }, false, ['sign']);
   await assert.rejects(Signer.fromKeyPair(otherCurve), /P-256/);
 });
@@ -119,6 +147,8 @@ test('a commitment matches only its own opening', async () => {
   const opening = { salt: Commitment.newSalt(), grain: 'Auction/7', committer: 'ada', value: '100' };
   const commitment = await Commitment.create(opening);
   assert.ok(await Commitment.matches(commitment, opening));
+  assert.ok(await Commitment.matches(commitment, JSON.parse(JSON.stringify(opening)) as typeof opening));
+  await assert.rejects(Commitment.create({ ...opening, grain: 'ada@bank' }), /a slash/);
   for (const change of [{ salt: Commitment.newSalt() }, { grain: 'Auction/8' }, { committer: 'ada1', value: '00' }])
     assert.ok(!(await Commitment.matches(commitment, { ...opening, ...change })));
   await assert.rejects(Commitment.create({ ...opening, salt: new Uint8Array(16) }), /32 bytes/);

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { HttpRelay, OutcomeUnknownError, RelayError, VerificationError } from 'orleanspbft';
+import { Cluster, HttpRelay, OutcomeUnknownError, RelayError, VerificationError, verifyReceipt } from 'orleanspbft';
 import { FakeCluster, editBody, relayId, returned } from './fake-cluster.js';
 import { failureOf, serve } from './support.js';
 
@@ -55,7 +55,7 @@ for (const [name, [lie, problem]] of Object.entries(lies)) {
 test('the true receipt of a refusal is not final, because the relay can submit the call later', async () => {
   for (let status = 1; status <= 7; status++) await callDespite((token) => fake.receipt(token, expired, { status }));
   const revoked = await callDespite((token) => fake.receipt(token, 'The key has no name.\0{}', { status: 2 }));
-  assert.match(revoked.message, /'rejected'. The key has no name.$/);
+  assert.match(revoked.message, /'rejected'. The key has no name. Send its token again/);
 });
 
 test('an outcome of a later release is unknown', async () => {
@@ -70,11 +70,25 @@ test('all keys of an epoch that has ended cannot forge an outcome', async () => 
   await callDespite((token) => changed.receipt(token, expired, { signers, certificates: [] }), changed);
 });
 
+test('a relay cannot spoil the receipt that the user keeps', async () => {
+  const changed = new FakeCluster();
+  const founding = changed.file;
+  let certificates: unknown[] = [];
+  const client = await changed.connect((token) => `${changed.receipt(token, paid, { certificates })}— stranger AA==\n`);
+  const { changes, state } = changed.replaceKeys();
+  const padded = { changes: { ...changes, epoch: 'padding', padding: null }, state, padding: 1 };
+  for (certificates of [[padded], [0]]) {
+    const { text } = (await client.grain('Account', 'ada').call('Close')).receipt;
+    assert.doesNotMatch(text + atob(text.split(/\s/)[2] ?? ''), /padding|stranger/);
+    assert.equal((await verifyReceipt(text, await Cluster.parse(founding))).epoch, 1);
+  }
+});
+
 test('a call from before a recovery stays unknown', async () => {
   const token = await (await fake.connect(() => '')).grain('Account', 'ada').sign('Close');
   const recovered = new FakeCluster();
   const client = await recovered.connect(() => recovered.receipt(token, expired));
-  await assert.rejects(client.send(token), OutcomeUnknownError);
+  await assert.rejects(client.send(token), { name: 'OutcomeUnknownError', message: /Look at the grain's history/ });
 });
 
 test('a relay cannot omit entries of a history, by cutting a page or by showing an older one', async () => {

@@ -1,11 +1,18 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Cluster, VerificationError, verifyHistoryProof, verifyReceipt } from 'orleanspbft';
+import { Cluster, Signer, VerificationError, verifyHistoryProof, verifyReceipt } from 'orleanspbft';
 import { FakeCluster, createMembers, returned } from './fake-cluster.js';
 import { readShared } from './support.js';
 
 const fake = new FakeCluster();
 const cluster = await Cluster.parse(fake.file);
+
+/** Parses the certificates, because .NET formats JSON differently. */
+function partsOf(receipt: string): unknown[] {
+  const [format, , extra = '', ...rest] = receipt.split(/\s/);
+  const [entry, certificates = ''] = atob(extra).split(/(?=\[\s*\{\s*"changes")/);
+  return [format, entry, JSON.parse(certificates), rest];
+}
 
 for (const release of ['1.0.0-rc.1', '1.0.0-rc.2']) {
   test(`the receipts of ${release} verify with its first and its last cluster file`, async () => {
@@ -14,6 +21,7 @@ for (const release of ['1.0.0-rc.1', '1.0.0-rc.2']) {
       const frozen = await Cluster.parse(file);
       const second = await verifyReceipt(readShared(`frozen/${release}/second.tlog-proof`), frozen);
       const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen);
+      assert.deepEqual(partsOf(second.text), partsOf(readShared(`frozen/${release}/second.tlog-proof`)));
       assert.deepEqual([first.epoch, second.epoch], [1, 2]);
       assert.match(new TextDecoder().decode(second.call?.operation), /"grain":"Archive"/);
     }
@@ -25,6 +33,39 @@ test('a receipt says when, what and by whom, also with the line endings of Windo
   const { time, sequence, signers, call } = await verifyReceipt(text, cluster);
   assert.deepEqual([time, sequence, call?.status], [new Date('2030-01-01Z'), 7n, 'rejected']);
   assert.deepEqual(signers, ['member-1', 'member-2', 'member-3']);
+});
+
+test('a receipt shows who signed what, and neither a failure nor a repetition passes for a payment', async () => {
+  const signer = await Signer.fromKeyPair(await Signer.generateKeyPair());
+  const token = await (
+    await fake.connect(() => '', signer)
+  )
+    .grain('Account', 'ada')
+    .sign('Pay', { cents: 5 }, { id: 'a' });
+  const verify = (result: string, status = 0) => verifyReceipt(fake.receipt(token, result, { status }), cluster);
+  const paid = await verify(returned('7'));
+  assert.equal(paid.call?.status, 'done');
+  assert.deepEqual(paid.signedCall, {
+    signer: signer.id,
+    id: 'a',
+    isRead: false,
+    grain: 'Account',
+    key: 'ada',
+    method: 'Pay',
+    args: { cents: 5 },
+    outcome: 'returned',
+    value: 7,
+    time: paid.time,
+    isRepetition: false,
+  });
+
+  const repeated = await verify('{"outcome":"returned","value":7,"ranAt":5999}');
+  assert.deepEqual(repeated.signedCall, { ...paid.signedCall, time: new Date(5), isRepetition: true });
+  for (const outcome of ['failed', 'expired', 'conflict']) {
+    const { call, signedCall } = await verify(JSON.stringify({ outcome }));
+    assert.deepEqual([call?.status, signedCall?.outcome], ['rejected', outcome]);
+  }
+  assert.equal((await verify(returned('7'), 2)).signedCall, undefined);
 });
 
 test('each entry of a small ledger verifies, and only at its index', async () => {
@@ -123,6 +164,7 @@ test('only a successful read of a history proves one', async () => {
     fake.receipt(read.replace('ReadHistory', 'GetState'), page),
     fake.receipt(await client.grain('Forger', '').sign('ReadHistory'), returned(page)),
     fake.receipt(await client.grain('', '').sign('ReadHistory'), '{"outcome":"expired"}'),
+    fake.receipt(await client.grain('', '').sign('ReadHistory'), returned(page)),
     ...[{ status: 2 }, { service: 'Echo' }, { isAbridged: true }, { isWithheld: true }].map((options) =>
       fake.receipt(read, page, options),
     ),

@@ -45,7 +45,9 @@ deepEqual(BigInt(first.value), 2n ** 60n + 2n);
 deepEqual(((await desk.state()).value as any).$fields.order.id, first.value);
 
 // Each outcome has its error.
-deepEqual((await desk.call('Renumber', {}, { id: 'once' })).value, first.value);
+const again = await desk.call('Renumber', {}, { id: 'once' });
+deepEqual(again.value, first.value);
+deepEqual(again.receipt.signedCall, { ...first.receipt.signedCall, signer: signer.id, isRepetition: true });
 await rejects(desk.call('Renumber', { by: 3 }, { id: 'once' }), { name: 'CallIdConflictError' });
 await rejects(desk.call('Renumber', { by: -1n }), {
   message: 'An id cannot shrink.',

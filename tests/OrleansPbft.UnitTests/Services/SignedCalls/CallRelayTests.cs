@@ -108,16 +108,16 @@ public sealed class CallRelayTests : IDisposable
         var before = _relay.Cluster.LastEntry;
         for (var second = 0; second < 60; second++)
         {
-            Assert.Contains("returned", await ResultAsync(), StringComparison.Ordinal);
+            Assert.Equal(SignedCallOutcome.Returned, await OutcomeAsync());
             _relay.Cluster.Wait(TimeSpan.FromSeconds(1));
         }
 
         // The pauses last 1, 2, 4, 8 and 16 seconds.
         Assert.Equal(before + TokenBackoff.FreeSubmissions + 5, _relay.Cluster.LastEntry);
-        Assert.Contains("expired", await ResultAsync(), StringComparison.Ordinal);
+        Assert.Equal(SignedCallOutcome.Expired, await OutcomeAsync());
 
-        async Task<string> ResultAsync() =>
-            $"{Receipt.Verify(await relay.SendAsync(token, Cancelled), new(_relay.File)).Entry.Call!.Result}";
+        async Task<SignedCallOutcome> OutcomeAsync() =>
+            Receipt.Verify(await relay.SendAsync(token, Cancelled), new(_relay.File)).Entry.Call!.SignedCall!.Outcome;
     }
 
     private static async Task AssertRefusedAsync(string code, CallRelay relay, string token) =>

@@ -43,7 +43,7 @@ internal static class Forgeries
             {
                 var receipt = relay.ReceiptOf(token);
                 var epoch = relay.File.End(TestMembers.NewVotingKey("d", "thief"), signers: ["d"]);
-                return $"{new Receipt(receipt.Index, receipt.Leaf, receipt.Body, receipt.Path, receipt.Checkpoint with { Epochs = [epoch] })}";
+                return $"{receipt.WithEpochs([epoch])}";
             },
             ["another cluster"] = static (_, token) =>
             {

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -145,6 +146,66 @@ public sealed class LyingRelayTests : IDisposable
     }
 
     [Fact]
+    public async Task A_relay_cannot_spoil_the_certificates_in_the_receipt_that_the_user_keeps()
+    {
+        var founding = _relay.File;
+        var change = TestMembers.NewVotingKey("a", "a/next");
+        _relay.File = founding.Then(change);
+        var withFile = new SigningClient(_relay.Key, new(_relay.File), _relay, _relay);
+        var withKeys = new SigningClient(
+            _relay.Key,
+            new(_relay.File.Current) { Founding = founding.Current },
+            _relay,
+            _relay
+        );
+        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => DepositAsync(withKeys, Spoil));
+        await DepositAsync(withKeys, token => _relay.Prove(token));
+        await DepositAsync(_relay.User, token => _relay.Prove(token));
+
+        foreach (var user in new[] { withFile, withKeys, _relay.User })
+            Assert.Equal(1, Receipt.Verify($"{await DepositAsync(user, Spoil)}", new(founding)).Epoch);
+
+        string Spoil(string token) => $"{_relay.ReceiptOf(token).WithEpochs([founding.End(change, signers: ["d"])])}";
+
+        async Task<Receipt> DepositAsync(SigningClient user, Func<string, string> behaviour)
+        {
+            _relay.Behaviour = behaviour;
+            var call = user.WithReceipt();
+            await call.GetGrain<IWallet>(Zoe).Deposit();
+            return await call.GetReceiptAsync(Cancelled);
+        }
+    }
+
+    [Fact]
+    public async Task Calls_beyond_the_relay_s_limit_wait_in_the_client()
+    {
+        var silent = new SilentRelay();
+        var user = new SigningClient(_relay.Key, new(_relay.File), silent, _relay);
+        var token = _relay.Sign(Deposit);
+        Task[] calls = [.. Enumerable.Range(0, 40).Select(_ => user.ResendAsync(token, Cancelled))];
+        Assert.Equal(CallRelay.MaxCallsOfSigner, silent.Tokens.Count);
+
+        silent.Answer.SetException(new IOException());
+
+        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => Task.WhenAll(calls));
+        Assert.Equal(calls.Length, silent.Tokens.Count);
+    }
+
+    [Theory]
+    [InlineData(false, 0, "do not make a new call.")]
+    [InlineData(false, 13, "Look at the grain's history.")]
+    [InlineData(true, 0, "you can make it again.")]
+    public async Task An_unknown_outcome_says_what_can_help(bool isRead, int hours, string advice)
+    {
+        var token = _relay.Sign(Deposit, isRead: isRead);
+        _relay.Cluster.Wait(TimeSpan.FromHours(hours));
+
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => ResendAsync(token, OtherWeb));
+
+        Assert.EndsWith(advice, unknown.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_history_can_neither_lose_an_entry_nor_be_stale()
     {
         await _relay.Wallet.Deposit();
@@ -186,6 +247,21 @@ public sealed class LyingRelayTests : IDisposable
     {
         _relay.Behaviour = sent => _relay.Prove(sent, server);
         return _relay.User.ResendAsync(token, Cancelled);
+    }
+
+    private sealed class SilentRelay : ICallRelay
+    {
+        public ConcurrentQueue<string> Tokens { get; } = [];
+
+        public TaskCompletionSource<string> Answer { get; } = new();
+
+        public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(new ClientId(1));
+
+        public Task<string> SendAsync(string token, CancellationToken cancellationToken)
+        {
+            Tokens.Enqueue(token);
+            return Answer.Task;
+        }
     }
 
     private sealed class Quarantine : ICallMonitor

@@ -87,7 +87,7 @@ public sealed class SignedCallTests : IDisposable
     {
         using var authority = Enroll("north", "boss@north");
 
-        var result = _relay.Submit(_relay.Sign(GrainCall.RemoveRoles(IdOf(Web)), key: authority));
+        var result = _relay.Submit(_relay.Sign(GrainCall.RemoveRoles(IdOf(Web)), isRead: true, key: authority));
 
         Assert.Contains("RemoveRoles is not read-only", $"{result}", StringComparison.Ordinal);
     }
@@ -112,7 +112,7 @@ public sealed class SignedCallTests : IDisposable
     {
         var random = new Random(1);
         List<string> tokens = [];
-        Dictionary<string, string> outcomes = [];
+        Dictionary<string, (SignedCallOutcome Kind, string Result)> outcomes = [];
         for (var step = 0; step < 120; step++)
         {
             _relay.Cluster.Wait(
@@ -123,19 +123,19 @@ public sealed class SignedCallTests : IDisposable
             );
             foreach (var token in random.GetItems([.. tokens.TakeLast(4)], 5))
             {
-                if (
-                    _relay.Submit(token) is { Status: ExecutionStatus.Done } result
-                    && !outcomes.TryAdd(token, $"{result}")
-                )
-                    Assert.Equal(outcomes[token], $"{result}");
+                if (_relay.Submit(token) is not { Status: ExecutionStatus.Done } final)
+                    continue;
+                var (kind, result, _) = SignedOutcome.Read(final.Data);
+                if (!outcomes.TryAdd(token, (kind, $"{result}")))
+                    Assert.Equal(outcomes[token], (kind, $"{result}"));
             }
 
             AssertDone(_relay.Submit(_relay.Sign(Deposit))); // evicts old ids
         }
 
         Assert.Equal(
-            ["conflict", "expired", "failed", "returned"],
-            outcomes.Values.Select(static json => json.Split('"')[3]).Distinct().Order()
+            Enum.GetValues<SignedCallOutcome>(),
+            outcomes.Values.Select(static outcome => outcome.Kind).Distinct().Order()
         );
     }
 
@@ -154,6 +154,16 @@ public sealed class SignedCallTests : IDisposable
 
         Assert.Throws<OperationRejectedException>(greedy.RequireRoom);
         new IdempotencyStore(state, context, signer: new(3)).RequireRoom();
+    }
+
+    [Fact]
+    public void An_id_stays_spent_when_a_recovery_sets_the_time_back()
+    {
+        var early = _relay.Sign(Deposit, id: "a");
+        _relay.Cluster.Wait(TimeSpan.FromHours(1));
+        _relay.Submit(_relay.Sign(Deposit, id: "a"));
+
+        Assert.Contains("id was spent", $"{TryWhenFull(early).Result}", StringComparison.Ordinal); // runs at the first instant
     }
 
     [Fact]

@@ -91,6 +91,7 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
     private void RecordOutcomes()
     {
         AddReceipt("a write", relay.Sign(Deposit, id: "first"), "returned");
+        AddReceipt("a repetition", relay.Sign(Deposit, id: "first"), "returned");
         AddReceipt("a write with a value", relay.Sign(WalletCall(Zoe, nameof(IWallet.Collect), "a")), "returned");
         AddReceipt(
             "an abridged read",
@@ -112,6 +113,7 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
         AddHistory("a client's own read", relay.ReceiptOf(Encoding.UTF8.GetString(read.Encode())), [1]);
         AddHistory("an omitted entry", Forgeries.WithoutNewestEntry(signed), numbers: null);
         AddHistory("an expired read", relay.ReceiptOf(relay.Sign(read, isRead: true, seconds: 0)), numbers: null);
+        AddHistory("signed as a write", relay.ReceiptOf(relay.Sign(read)), numbers: null);
         AddHistory("another read", relay.ReceiptOf(relay.Sign(GrainCall.WhoAmI, isRead: true)), numbers: null);
 
         void AddHistory(string name, Receipt receipt, long[]? numbers) =>
@@ -131,10 +133,10 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
     {
         var maySign = new TaskCompletionSource();
         var honest = ServerClient.RelayOf(relay, maySign.Task);
-        var token = relay.Sign(Deposit);
-        var receipts = Task.WhenAll(Enumerable.Range(0, 8).Select(_ => honest.SendAsync(token)));
+        string[] tokens = [.. Enumerable.Range(0, 8).Select(_ => relay.Sign(Deposit))];
+        var receipts = Task.WhenAll(tokens.Select(token => honest.SendAsync(token)));
         maySign.SetResult();
-        AddReceipt("a checkpoint after the entry", token, "returned", (await receipts)[1]);
+        AddReceipt("a checkpoint after the entry", tokens[1], "returned", (await receipts)[1]);
     }
 
     private void RecordEpochs()

@@ -1,0 +1,62 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+
+namespace OrleansPbft;
+
+/// <summary>How a call that a user has signed has ended. Each outcome is final.</summary>
+public enum SignedCallOutcome
+{
+    /// <summary>The method has returned. No other outcome changes a grain.</summary>
+    Returned,
+
+    /// <summary>The grain has thrown, or the call was not allowed or did not fit its method.</summary>
+    Failed,
+
+    /// <summary>The call expired before it ran.</summary>
+    Expired,
+
+    /// <summary>Another call of the signer has spent the id.</summary>
+    Conflict,
+}
+
+/// <summary>A call in the ledger whose signature by a user the replicas have verified.</summary>
+/// <remarks>
+/// A write that is sent again gets another entry and receipt, but does not run again. So count writes by
+/// <see cref="Signer"/>, <see cref="Id"/> and <see cref="Time"/>, which are equal in all of those.
+/// </remarks>
+public sealed class SignedCallInfo
+{
+    private readonly SignedCall _token;
+
+    internal SignedCallInfo(SignedCall token) => _token = token;
+
+    /// <summary>The id of the user's key.</summary>
+    public ClientId Signer => _token.Signer;
+
+    /// <summary>The id that the signer gave the call. The signer can use it again after a day.</summary>
+    public string Id => _token.Claims.Id;
+
+    /// <summary>True if the call was signed as a read, which runs each time that it is sent.</summary>
+    public bool IsRead => _token.Claims.IsRead;
+
+    /// <summary>The grain's type; empty for a built-in read.</summary>
+    public string Grain => _token.Call.Grain;
+
+    /// <summary>The grain's key as text.</summary>
+    public string Key => _token.Call.Key;
+
+    /// <summary>The method's name.</summary>
+    public string Method => _token.Call.Call;
+
+    /// <summary>The arguments as they were signed: an array, or an object with the parameters' names.</summary>
+    public JsonElement Arguments => JsonElement.Parse(_token.Call.Encode()).GetProperty("args");
+
+    /// <summary>How the call has ended. <see cref="LedgerCall.Result"/> has the value or the reason.</summary>
+    public SignedCallOutcome Outcome { get; internal init; }
+
+    /// <summary>The agreed time at which the call ran, in UTC; the entry's time if it never ran.</summary>
+    public DateTimeOffset Time { get; internal init; }
+
+    /// <summary>True if nothing ran for this entry, which only repeats the outcome from <see cref="Time"/>.</summary>
+    public bool IsRepetition { get; internal init; }
+}

@@ -1,0 +1,94 @@
+// The formats are in docs/reference/signed-calls.md.
+import { base64url } from 'jose';
+import { type Bytes, check, concat, fromUtf8, toHex } from './bytes.js';
+import { computeId } from './crypto.js';
+import type { GrainException } from './errors.js';
+import { parseObject } from './json.js';
+
+export const grainService = 'Grains';
+
+export interface GrainCall {
+  readonly grain: string;
+  readonly key: string;
+  readonly call: string;
+  readonly args: unknown;
+}
+
+/** The payload of a token. */
+export interface Claims {
+  readonly aud: string;
+  readonly relay: string;
+  readonly jti: string;
+  readonly exp: number;
+  readonly read: boolean;
+  readonly call: GrainCall;
+}
+
+/** How a signed call has ended. Only `returned` can have changed a grain. */
+export type Outcome =
+  | Readonly<{ outcome: 'returned'; value: unknown }>
+  | Readonly<{ outcome: 'failed'; message: string; exception: GrainException | undefined }>
+  | Readonly<{ outcome: 'expired' | 'conflict' }>;
+
+/**
+ * A call whose signature by a user the replicas have verified. A write that is sent again gets another receipt, but
+ * does not run again. So count writes by `signer`, `id` and `time`, which are equal in all of those receipts.
+ */
+export type SignedCall = Outcome & {
+  /** The id of the user's key. */
+  readonly signer: string;
+  /** The id that the signer gave the call. The signer can use it again after a day. */
+  readonly id: string;
+  readonly isRead: boolean;
+  /** Empty for a built-in read. */
+  readonly grain: string;
+  readonly key: string;
+  readonly method: string;
+  /** As they were signed: an array, or an object with the parameters' names. */
+  readonly args: unknown;
+  /** The agreed time at which the call ran; the receipt's time if it never ran. */
+  readonly time: Date;
+  /** True if nothing ran for this receipt, which only repeats the outcome from `time`. */
+  readonly isRepetition: boolean;
+};
+
+/** The base64 of a brace begins with this letter, and no JSON does. */
+export const isToken = (operation: Bytes): boolean => operation[0] === 'e'.charCodeAt(0);
+
+/** Decodes a token to which the replicas have given an outcome, so its shape and signature need no check. */
+export async function readSignedCall(token: Bytes, result: Bytes, time: Date): Promise<SignedCall> {
+  const [{ jwk }, { jti, read, call }] = fromUtf8(token)
+    .split('.', 2)
+    .map((part): unknown => parseObject(fromUtf8(concat(base64url.decode(part))), "The receipt's token")) as [
+    { jwk: { x: string; y: string } },
+    Claims,
+  ];
+  const members = parseObject(fromUtf8(result), "The call's result");
+  const { ranAt } = members;
+  return {
+    ...toOutcome(members),
+    signer: toHex(await computeId(base64url.decode(jwk.x), base64url.decode(jwk.y))),
+    id: jti,
+    isRead: read,
+    grain: call.grain,
+    key: call.key,
+    method: call.call,
+    args: call.args,
+    time: ranAt === undefined ? time : new Date(Math.floor(Number(ranAt) / 1000)),
+    isRepetition: ranAt !== undefined,
+  };
+}
+
+export function toOutcome({ outcome, value, message, exception }: Record<string, unknown>): Outcome {
+  if (outcome === 'returned') return { outcome, value };
+  if (outcome === 'failed')
+    return { outcome, message: String(message), exception: withoutAssembly(exception as GrainException | undefined) };
+  check(
+    outcome === 'expired' || outcome === 'conflict',
+    'The receipt has an unknown kind of outcome. Use a newer release.',
+  );
+  return { outcome };
+}
+
+const withoutAssembly = (exception?: GrainException) =>
+  exception && { ...exception, type: exception.type.replace(/,.*/, '') };
