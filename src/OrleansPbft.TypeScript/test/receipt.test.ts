@@ -21,7 +21,9 @@ for (const release of ['1.0.0-rc.1', '1.0.0-rc.2']) {
       const frozen = await Cluster.parse(file);
       const second = await verifyReceipt(readShared(`frozen/${release}/second.tlog-proof`), frozen);
       const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen);
-      assert.deepEqual(partsOf(second.text), partsOf(readShared(`frozen/${release}/second.tlog-proof`)));
+      // The last file has other signatures for the same epochs, which replace those of the receipt.
+      if (file !== last)
+        assert.deepEqual(partsOf(second.text), partsOf(readShared(`frozen/${release}/second.tlog-proof`)));
       assert.deepEqual([first.epoch, second.epoch], [1, 2]);
       assert.match(new TextDecoder().decode(second.call?.operation), /"grain":"Archive"/);
     }
