@@ -44,8 +44,18 @@ export class HttpRelay implements Relay {
     const { ok, status } = response;
     const text = await readText(response);
     if (ok) return text;
-    const quoted = text.slice(0, maxQuotedCharacters).replace(/\p{C}/gu, ' ');
+    const quoted = detailOf(text).slice(0, maxQuotedCharacters).replace(/\p{C}/gu, ' ');
     throw new RelayError(`The relay answered with the status ${status}: ${quoted}`, { status });
+  }
+}
+
+/** Returns the explanation in problem details (RFC 9457), or else the whole text. */
+function detailOf(text: string): string {
+  try {
+    const { detail } = parseObject(text, "The relay's answer");
+    return typeof detail === 'string' ? detail : text;
+  } catch {
+    return text; // a proxy may answer with a page
   }
 }
 

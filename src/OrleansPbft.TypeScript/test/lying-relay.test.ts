@@ -121,5 +121,6 @@ test('no failure of HTTP is an outcome', async (context) => {
     const { cause } = await failureOf(OutcomeUnknownError, account.call('Close', {}, { signal: abort.signal }));
     assert.ok(cause instanceof RelayError, path);
     assert.equal(cause.status, status);
+    if (status === 400) assert.match(cause.message, /400: Insufficient funds\.$/);
   }
 });
