@@ -37,4 +37,21 @@ public static class PbftRelayExtensions
             services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<PbftClient>())
         );
     }
+
+    /// <summary>Serves the given relay. A host needs one for each domain or cluster whose users it serves.</summary>
+    /// <param name="endpoints">The application.</param>
+    /// <param name="pattern">The relay's path.</param>
+    /// <param name="relay">Usually a <see cref="CallRelay"/>. It must be thread-safe.</param>
+    /// <returns>The routes, to which you can add authorization, CORS and rate limits.</returns>
+    /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    public static IEndpointConventionBuilder MapPbftRelay(
+        this IEndpointRouteBuilder endpoints,
+        [StringSyntax("Route")] string pattern,
+        ICallRelay relay
+    )
+    {
+        ArgumentNullException.ThrowIfNull(endpoints);
+        ArgumentNullException.ThrowIfNull(relay);
+        return RelayApi.Map(endpoints, pattern, () => relay);
+    }
 }
