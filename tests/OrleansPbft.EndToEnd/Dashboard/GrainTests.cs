@@ -1,11 +1,10 @@
 using System.Net;
 using Microsoft.Playwright;
-using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>The dashboard's panel for grains, and the auction sample, in a real browser.</summary>
+/// <summary>The dashboard's panel for grains, in a real browser.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class GrainTests(BrowserFixture browser)
@@ -81,76 +80,14 @@ public sealed class GrainTests(BrowserFixture browser)
     }
 
     [Fact]
-    public async Task The_auction_has_a_login_a_search_a_payment_live_updates_and_receipts()
+    public async Task The_dashboard_explores_the_consortium_sample()
     {
-        await using var auction = ProgramProcess.Start(
-            "Auction",
-            ["--urls", "http://127.0.0.1:0", "--dashboard", $"http://127.0.0.1:{Federation.FreePorts().HttpPort}"]
-        );
-        var address = (await auction.LineAsync("The auction is at")).Split(' ')[^1];
-        var (mine, theirs) = (await browser.NewPageAsync(), await browser.NewPageAsync());
-        await mine.GotoAsync(address);
-        await theirs.GotoAsync(address);
+        var silo = new Uri($"http://127.0.0.1:{Federation.FreePorts().HttpPort}");
+        await using var sample = ConsortiumPageTests.StartSample(silo.Port);
+        await sample.LineAsync("The market is at");
+        await using var dashboard = await browser.OpenAsync(silo);
 
-        await BidAsync("lamp", "15");
-        await Expect(mine.Locator("#problem")).ToHaveTextAsync("Log in first.");
-        await LogInAsync(mine, "ada");
-        await BidAsync("lamp", "15");
-        await Expect(theirs.Locator(".price")).ToHaveTextAsync("15.00 by ada@site");
-        await Expect(mine.Locator("#receipts li")).ToContainTextAsync("ada bid 15.00");
-        await LogInAsync(mine, "bob");
-        await BidAsync("lamp", "14");
-        await Expect(mine.Locator("#problem")).ToHaveTextAsync("Bid more than 15.00.");
-        await LogInAsync(theirs, "sam");
-        await theirs.GetByLabel("Amount").FillAsync("20");
-        await theirs.GetByRole(AriaRole.Button, new() { Name = "Bid" }).ClickAsync();
-        await Expect(theirs.Locator("#problem")).ToContainTextAsync("only for clients with the role bidder");
-
-        // The bid must come before the lot closes, however slow the machine is.
-        for (var seconds = 2; ; seconds *= 2)
-        {
-            var title = $"A clock of {seconds} s";
-            await theirs.GetByLabel("Title").FillAsync(title);
-            await theirs.GetByLabel("Seconds").FillAsync($"{seconds}");
-            var bid = await theirs.RunAndWaitForResponseAsync(
-                () => theirs.GetByRole(AriaRole.Button, new() { Name = "Sell" }).ClickAsync(),
-                "**/api/lots"
-            );
-            Assert.True(bid.Ok);
-            var id = (await (await mine.APIRequest.GetAsync($"{address}/api/lots?text={title}")).JsonAsync())!
-                .Value[0]
-                .GetProperty("id");
-            if (
-                (
-                    await mine.APIRequest.PostAsync(
-                        $"{address}/api/lots/{id}/bids",
-                        new() { DataObject = new { cents = 700 } }
-                    )
-                ).Ok
-            )
-                break;
-        }
-
-        await Expect(theirs.Locator("#lots li", new() { HasText = "7.00 by bob@site" }))
-            .ToContainTextAsync("Paid as P1, says replica-0.", new() { Timeout = 120_000 });
-        await DashboardPage.SaveAsync(theirs, "auction.png");
-        await mine.GetByLabel("Search for").FillAsync("BRASS");
-        await mine.GetByRole(AriaRole.Button, new() { Name = "Search" }).ClickAsync();
-        await Expect(mine.Locator("#lots li:visible h2")).ToHaveTextAsync(["A brass lamp"]);
-        await Task.WhenAll(mine.CloseAsync(), theirs.CloseAsync());
-
-        async Task BidAsync(string title, string amount)
-        {
-            var lot = mine.Locator("#lots li", new() { HasText = title });
-            await lot.GetByLabel("Amount").FillAsync(amount);
-            await lot.GetByRole(AriaRole.Button).ClickAsync();
-        }
-    }
-
-    internal static async Task LogInAsync(IPage page, string person)
-    {
-        await page.GetByLabel("Person").SelectOptionAsync(person);
-        await page.GetByRole(AriaRole.Button, new() { Name = "Log in" }).ClickAsync();
-        await Expect(page.Locator("#who")).ToHaveTextAsync($"You are {person}.");
+        var cluster = await ClusterInfo.FetchAsync(silo, TestContext.Current.CancellationToken);
+        await new ConsortiumExplorer(dashboard, cluster).CheckAsync();
     }
 }

@@ -1,0 +1,55 @@
+// Sends calls, and records what their receipts prove. Nothing here knows whether the server was told to lie.
+import { CallError, OutcomeUnknownError, VerificationError } from 'orleanspbft';
+import { cluster, signIn } from './users.js';
+
+const storageKey = `${cluster.id}/unresolved`;
+
+/** The writes and the failed reads, newest first. Each has a `title`, a `verdict` and a `detail`. */
+export const activity = JSON.parse(sessionStorage.getItem(storageKey)) ?? [];
+
+export const isUnresolved = (entry) => entry.token !== undefined && entry.receipt === undefined;
+
+/** Sends a signed write, and returns whether it is proven to have succeeded. */
+export function write(user, title, token) {
+  const entry = { user, title, token, verdict: 'Unknown', detail: 'No answer has arrived.' };
+  activity.unshift(entry);
+  saveUnresolved(); // before it is sent, so that a reload cannot lose the token
+  return send(entry);
+}
+
+/** Sending a token again is safe, because it runs at most once. Signing a new call could pay twice. */
+export async function send(entry) {
+  const { client } = await signIn(entry.user);
+  try {
+    const { receipt } = await client.send(entry.token);
+    const detail = `${receipt.signers.length} replicas have signed it.`;
+    Object.assign(entry, { verdict: 'Done', detail, receipt: receipt.text });
+  } catch (error) {
+    Object.assign(entry, judge(error));
+  }
+  saveUnresolved();
+  return entry.verdict === 'Done';
+}
+
+/** Returns the proven value of a read, or else undefined. */
+export async function read(title, reading) {
+  try {
+    return (await reading).value;
+  } catch (error) {
+    activity.unshift({ title, ...judge(error) });
+    return undefined;
+  }
+}
+
+function judge(error) {
+  if (error instanceof CallError) return { verdict: 'Refused', detail: error.message, receipt: error.receipt.text };
+  if (!(error instanceof OutcomeUnknownError)) throw error;
+  // A false receipt is a lie. A missing one may be just an outage.
+  return error.cause instanceof VerificationError
+    ? { verdict: 'Caught', detail: `The web server lied. ${error.cause.message}` }
+    : { verdict: 'Unknown', detail: `Nothing is proven. ${error.cause.message}` };
+}
+
+function saveUnresolved() {
+  sessionStorage.setItem(storageKey, JSON.stringify(activity.filter(isUnresolved)));
+}

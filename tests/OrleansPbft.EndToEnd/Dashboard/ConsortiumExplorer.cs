@@ -1,0 +1,250 @@
+using System.Text.Json.Nodes;
+using Microsoft.Playwright;
+using OrleansPbft.Tests;
+using static Microsoft.Playwright.Assertions;
+
+namespace OrleansPbft.EndToEnd.Dashboard;
+
+/// <summary>Explores the consortium sample in its dashboard, beginning with the data that the sample creates.</summary>
+internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cluster)
+{
+    private const string Markup = "<img src=x onerror=alert(1)>";
+    private const string NewAsset = "mirror";
+
+    private IPage Page => dashboard.Page;
+
+    private ILocator Keys => Page.Locator("#grain-keys a");
+
+    private ILocator History => Page.Locator(".history > li");
+
+    private ILocator Balances => Page.GetByRole(AriaRole.Region, new() { Name = "balances" });
+
+    private ILocator Proposals => Page.GetByRole(AriaRole.Region, new() { Name = "proposals" });
+
+    public async Task CheckAsync()
+    {
+        await Expect(dashboard.Diagram).ToBeInViewportAsync();
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-protocol");
+        await dashboard.Tab("Grains").ClickAsync();
+        await OpenAsync("Token/coin");
+        await CheckCallsForUsersAsync();
+        await CheckReceiptsAsync();
+        await CheckPagesAsync();
+        await CheckHostileValuesAsync();
+        await CheckConsoleAsync();
+        await CheckSearchAsync();
+        await CheckOrganisationsAsync();
+        Assert.All(dashboard.Complaints, static complaint =>
+            Assert.Contains("403", complaint, StringComparison.Ordinal)
+        );
+        await CheckNoticesAsync();
+    }
+
+    private async Task CheckCallsForUsersAsync()
+    {
+        await Expect(History).ToHaveCountAsync(7);
+        await Expect(History.First.Locator(".origin b")).ToHaveTextAsync("bob@bank");
+        await Expect(History.Last.Locator(".origin b")).ToHaveTextAsync("ada@gallery");
+        await Expect(Page.Locator("#grain-methods form > button"))
+            .ToHaveTextAsync(["Allowance", "Approve", "BalanceOf", "Info", "Pay", "PayFrom", "Proposals", "WhoAmI"]);
+        await Expect(Page.Locator("#grain-methods")).ToContainTextAsync("only for clients with the role minter.");
+        var shown = Form("Info").Locator("output");
+        await Button("Info").ClickAsync();
+        await Expect(shown).ToContainTextAsync("4000");
+
+        await ActForAsync("kim", "minter");
+        await Form("ApproveMint").GetByLabel("proposer").FillAsync("bob@bank");
+        await SubmitAsync(Form("ApproveMint").GetByLabel("amount"), "500");
+
+        await Expect(shown).ToBeEmptyAsync();
+        await Expect(Page.Locator("#grain-state")).ToContainTextAsync("supply4500");
+        await Expect(History.First).ToContainTextAsync("by kim@gallery, says dashboard@gallery");
+        await Expect(Balances.Locator("td"))
+            .ToHaveTextAsync(["ada@gallery", "1000", "bob@bank", "1500", "eve@bank", "1000", "sam@gallery", "1000"]);
+        await Expect(History.First).ToContainTextAsync("1000 → 1500");
+        await Expect(Page.Locator("#grain-calls")).ToContainTextAsync("ada@gallery");
+        await ScreenshotTests.TakeIfWantedAsync(Page, "dashboard-grain.png");
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-grain");
+    }
+
+    private async Task CheckReceiptsAsync()
+    {
+        await Page.GetByRole(AriaRole.Checkbox, new() { Name = "values" }).CheckAsync();
+        var proven = Assert.Single(Receipt.Verify(await DownloadAsync("Receipt of entry 8"), cluster).History!.Entries);
+        Assert.Equal((8, "kim@gallery"), (proven.Number, proven.Caller!.User));
+        Assert.Contains(proven.Changes!, static change => change.Name == "balances");
+
+        // The silo's own key may not read the history. The receipt of the call reveals more, so it is only suggested.
+        await Page.GetByLabel("For the user").ClearAsync();
+        await Button("Receipt of entry 8").ClickAsync();
+        await Expect(Page.Locator("#history-problem")).ToContainTextAsync("reveals its arguments and its result");
+        await Expect(Page.Locator("#receipt-dialog")).ToBeHiddenAsync();
+        await DashboardPage.SaveAsync(Page, "explorer-refused.png");
+        Assert.Contains(
+            ".ApproveMint(proposer: \"bob@bank\", amount: 500)",
+            Receipt.Verify(await DownloadAsync("Get the call’s receipt"), cluster).Entry.Call!.OperationText,
+            StringComparison.Ordinal
+        );
+
+        async Task<string> DownloadAsync(string button)
+        {
+            await Button(button).ClickAsync();
+            var (_, text) = await DashboardPage.DownloadAsync(Button("Download"));
+            await Button("Close").ClickAsync();
+            return text;
+        }
+    }
+
+    private async Task CheckPagesAsync()
+    {
+        for (var i = 1; i <= 11; i++)
+            await ProposeAsync($"user{i}", 2000 + i);
+
+        await Button("More entries").ClickAsync();
+        await Expect(Proposals.Locator("tbody tr")).ToHaveCountAsync(11);
+        await Button("Older entries").ClickAsync();
+        await Expect(History).ToHaveCountAsync(19);
+        await Proposals.GetByText("Filter").ClickAsync();
+        await Proposals.GetByLabel("Compare").SelectOptionAsync("begins with");
+        await SubmitAsync(Proposals.GetByLabel("prefix"), "user2");
+        await Expect(Proposals.Locator("td:first-child")).ToHaveTextAsync(["user2@gallery"]);
+    }
+
+    private async Task CheckHostileValuesAsync()
+    {
+        await ProposeAsync(Markup, long.MaxValue);
+        await ExpectAfterReloadAsync($"{Markup}@gallery", Proposals);
+
+        await OpenAsync("Asset/vase");
+        await SubmitAsync(Page.GetByLabel("Grain key"), NewAsset);
+        await Expect(Page.Locator("#grain-state")).ToContainTextAsync("Nothing is stored");
+        await ActForAsync("zoë", "registrar");
+        var facts = Form("Create").GetByLabel("facts");
+        await Expect(facts)
+            .ToHaveValueAsync("{\n  \"colour\": \"text\",\n  \"size\": 0,\n  \"owner\": \"text\",\n  \"value\": 0\n}");
+        await facts.FillAsync($$"""{"colour":"écru","size":1,"owner":"{{Markup}}\u202e","value":{{long.MaxValue}}}""");
+        await Button("Create").ClickAsync();
+        await Expect(History).ToContainTextAsync("zoë@gallery");
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-hostile");
+        await ExpectAfterReloadAsync($@"{Markup}\u{{202e}}", Page.Locator("#grain-state"));
+
+        async Task ExpectAfterReloadAsync(string text, ILocator stored)
+        {
+            await Page.ReloadAsync(); // the address alone leads to the grain
+            foreach (var part in new[] { stored, History.First })
+            {
+                await Expect(part).ToContainTextAsync(text);
+                await Expect(part).ToContainTextAsync($"{long.MaxValue}");
+            }
+
+            await Expect(Page.Locator("main img")).ToHaveCountAsync(0);
+        }
+    }
+
+    private async Task CheckConsoleAsync()
+    {
+        var silo = new Uri(Page.Url).GetLeftPart(UriPartial.Authority);
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["grains", "entries", "Token", "coin", "proposals", "--prefix", "<", "--endpoint", silo]
+        );
+
+        Assert.Equal(0, await console.ExitAsync());
+        Assert.Equal(long.MaxValue, (long)JsonNode.Parse(console.Output)!["value"]!["amount"]!);
+    }
+
+    private async Task CheckSearchAsync()
+    {
+        var form = Page.GetByRole(AriaRole.Form, new() { Name = "Search by ColourAndValue" });
+        await Page.GetByLabel("Find by").SelectOptionAsync("ColourAndValue");
+        await Expect(Keys).ToHaveCountAsync(4);
+        await SubmitAsync(form.GetByLabel("Colour value"), "écru");
+        await Expect(Keys).ToHaveCountAsync(1);
+        await form.GetByLabel("Compare Value").SelectOptionAsync("between");
+        await SubmitAsync(form.GetByLabel("Value before"), $"{long.MaxValue}");
+        await Expect(Page.Locator("#grain-keys")).ToContainTextAsync("No grain matches.");
+        await SubmitAsync(form.GetByLabel("Colour value"), "gold");
+        await Keys.ClickAsync();
+        await Expect(Page.Locator("#grain-state")).ToContainTextAsync("sam@gallery");
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-search");
+    }
+
+    private async Task CheckOrganisationsAsync()
+    {
+        await dashboard.Tab("Organisations").ClickAsync();
+        var gallery = Page.GetByRole(AriaRole.Region, new() { Name = "gallery" });
+        await Expect(gallery.Locator("dd .badge")).ToHaveTextAsync(["minter", "registrar"]);
+        await Expect(gallery.Locator("td:first-child"))
+            .ToHaveTextAsync(["ada@gallery", "dashboard@gallery", "sam@gallery", "web@gallery"]);
+        await gallery.GetByText("Changes of names").ClickAsync();
+        await Expect(gallery.Locator("details tbody tr")).ToHaveCountAsync(6);
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-organisations");
+    }
+
+    /// <summary>A fill needs an upgrade, and a quarantine needs a hang. So the test adds both to the silo's answers.</summary>
+    private async Task CheckNoticesAsync()
+    {
+        await ChangeAnswersAsync("/indexes", static indexes =>
+        {
+            indexes[0]!["state"] = $"{IndexState.Filling}";
+            indexes[0]!["unindexed"] = 1;
+        });
+        await ChangeAnswersAsync("/unindexed", static page => page["keys"] = new JsonArray(NewAsset));
+        await ChangeAnswersAsync("/v1/status", static status =>
+            status["replicas"]![1]!["health"]!["quarantines"] = JsonNode.Parse(
+                """[{"calls":"Asset.Give","hasHung":true}]"""
+            )
+        );
+        await Page.RouteAsync("**/v1/events", static route => route.FulfillAsync(new() { Status = 429 })); // the page then polls
+        await dashboard.Tab("Grains").ClickAsync();
+        await Page.ReloadAsync();
+
+        await Expect(Page.GetByRole(AriaRole.Progressbar, new() { Name = "Filling ColourAndValue" }))
+            .ToBeVisibleAsync();
+        await Expect(Page.Locator("#index-fills")).ToContainTextAsync("ColourAndValue lacks 1 grain,");
+        await Expect(Page.Locator("#index-fills a")).ToHaveAttributeAsync("href", $"#grains/Asset/{NewAsset}");
+        await Expect(Page.Locator("#call-problems")).ToContainTextAsync("In quarantine at replica 1: Asset.Give");
+        await DashboardPage.SaveAsync(Page, "explorer-notices.png");
+        await Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
+    }
+
+    private static async Task SubmitAsync(ILocator input, string text)
+    {
+        await input.FillAsync(text);
+        await input.PressAsync("Enter");
+    }
+
+    private Task<IAsyncDisposable> ChangeAnswersAsync(string endOfPath, Action<JsonNode> change) =>
+        Page.RouteAsync(
+            url => new Uri(url).AbsolutePath.EndsWith(endOfPath, StringComparison.Ordinal),
+            async route =>
+            {
+                var answer = JsonNode.Parse(await (await route.FetchAsync()).TextAsync())!;
+                change(answer);
+                await route.FulfillAsync(new() { Body = answer.ToJsonString() });
+            }
+        );
+
+    private ILocator Button(string name) => Page.GetByRole(AriaRole.Button, new() { Name = name, Exact = true });
+
+    private async Task ActForAsync(string user, string role)
+    {
+        await Page.GetByLabel("For the user").FillAsync(user);
+        await Page.GetByRole(AriaRole.Checkbox, new() { Name = role }).CheckAsync();
+    }
+
+    private ILocator Form(string name) => Page.GetByRole(AriaRole.Form, new() { Name = name, Exact = true });
+
+    private async Task OpenAsync(string grain)
+    {
+        await Page.GotoAsync($"{Page.Url.Split('#')[0]}#grains/{grain}");
+        await Expect(Page.Locator("#grain-keys")).ToContainTextAsync(grain.Split('/')[1]);
+    }
+
+    private async Task ProposeAsync(string user, long amount)
+    {
+        await ActForAsync(user, "minter");
+        await SubmitAsync(Form("ProposeMint").GetByLabel("amount"), $"{amount}");
+        await Expect(Form("ProposeMint").Locator("output")).ToContainTextAsync("done");
+    }
+}
