@@ -10,7 +10,9 @@ import re
 STRING = rb'"(?:[^"\\\n]|\\.)*"'
 SCALAR = re.compile(STRING + rb"|-?\d[\d.eE+-]*|true|false|null")
 INNERMOST = re.compile(rb"\[[^\[\]{}]*\]|\{[^\[\]{}]*\}")
-VALUES = rb'null true 0 -1 -0 0.5 256 2147483648 99999999999999999999 1e999 "" "a" "0" "NaN" [] {} [null]'.split()
+# The largest and the smallest 64-bit integer get past a parser, and so reach the checks of ranges behind it.
+NUMBERS = b"0 -1 -0 0.5 256 2147483648 9223372036854775807 -9223372036854775808 99999999999999999999 1e999".split()
+VALUES = NUMBERS + b'null true "" "a" "0" "NaN" [] {} [null]'.split()
 IN_STRINGS = rb"0 9 a Z - + . : / , = e999 99999999999999999999 \u0000 \ud800 \n".split() + [b" ", b""]
 
 
