@@ -31,6 +31,7 @@ internal static class GrainPrices
     public const int StepsPerOperation = 200;
     public const int StepsPerOperationByte = 1;
     public const int StepsPerFailure = 16 << 10;
+    public const int StepsPerToken = 20_000; // importing a P-256 key, and verifying one signature
     public const int RowBytesPerStep = 32; // of ServiceState.Cost
     public const int RowBytesPerRecord = 4 << 10; // encoding or decoding one of StoredRecords takes microseconds
     public const int RowBytesPerRecordByte = 8; // parsing a byte takes much longer than loading it

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft;

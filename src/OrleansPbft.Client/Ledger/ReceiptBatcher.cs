@@ -26,8 +26,10 @@ internal sealed class ReceiptBatcher(IPbftClient client)
             _isRunning = true;
         }
 
+        // One reply ends many calls, whose continuations are in the thread pool's queue. A round that began at once
+        // would serve only the first of them. Its failures go to the waiters.
         if (!wasRunning)
-            _ = RunAsync(); // its failures go to the waiters
+            ThreadPool.UnsafeQueueUserWorkItem(static batcher => _ = batcher.RunAsync(), this, preferLocal: false);
         return waiter.Receipt.Task.WaitAsync(cancellationToken);
     }
 

@@ -41,6 +41,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private GrainSettings _settings = getSettings();
     private HistoryPeriods? _periods; // of this snapshot
+    private Instant? _nothingExpiredAt; // among the call ids of this snapshot
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _hasCurrentIndexes; // likewise for the catalog of indexes
@@ -71,6 +72,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _mayHaveOutdatedSchemas |= _settings.Restores != restores;
         _isFirstCall = true;
         _periods = null;
+        _nothingExpiredAt = null;
         _recorded.Clear();
         _hasCurrentSchemas = false;
         _hasCurrentIndexes = false;
@@ -192,7 +194,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>Gives a token its <see cref="SignedOutcome"/>. An exception leaves that open, and changes nothing.</summary>
     private TriedCall RunSigned(RunningCall call, GrainOperation ordered, ReadOnlySpan<byte> token)
     {
-        call.Steps += GrainPrices.StepsPerSignature;
+        call.Steps += GrainPrices.StepsPerToken;
         var signed = SignedCall.Parse(token);
         var request = signed.Call;
         var guard = new SignedCallGuard(signed, FindMethod(request), Values, ordered.Context);
@@ -218,7 +220,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
             // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
             var isExempt = ordered.Context.IsStateFull && HistoryLimits.IsDeletion(Values.ChangesSince(call.Start));
-            guard.Spend(outcome.Span);
+            guard.Spend(outcome.Span, ref _nothingExpiredAt);
             if (!isExempt)
                 RequireQuota(ordered, size, call.Start);
             return CompleteCall(call, ordered, request, outcome);
@@ -236,7 +238,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             Values.RollbackTo(call.Start);
             var failed = SignedOutcome.Failed(reason, options.MaxResultDataBytes - SignedOutcome.RepetitionBytes);
-            guard.Spend(failed);
+            guard.Spend(failed, ref _nothingExpiredAt);
             return Encode(call, new(ordered.Context), failed);
         }
     }

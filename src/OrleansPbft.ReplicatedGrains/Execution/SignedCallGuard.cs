@@ -77,11 +77,15 @@ internal sealed class SignedCallGuard(
             _ids.RequireRoom();
     }
 
-    public void Spend(ReadOnlySpan<byte> outcome)
+    /// <param name="nothingExpiredAt">
+    /// Caches a time at which the state has no id to evict. The scan for one takes about as long as a small call.
+    /// </param>
+    public void Spend(ReadOnlySpan<byte> outcome, ref Instant? nothingExpiredAt)
     {
         if (signed.Claims.IsRead)
             return;
-        _ids.EvictExpired();
+        if (nothingExpiredAt != context.Timestamp && !_ids.EvictExpired())
+            nothingExpiredAt = context.Timestamp;
         _ids.Add(signed.Call, Digest, outcome);
     }
 }

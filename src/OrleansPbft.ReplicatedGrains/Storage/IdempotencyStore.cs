@@ -101,18 +101,20 @@ internal sealed class IdempotencyStore(ServiceState state, OperationContext cont
             );
     }
 
-    // Each call evicts up to two results. So eviction outpaces insertion, and its cost per call is bounded.
-    public void EvictExpired()
+    /// <summary>Evicts up to two results. So eviction outpaces insertion, and its cost per call is bounded.</summary>
+    /// <returns>False if no result has expired.</returns>
+    public bool EvictExpired()
     {
         var before = context.Timestamp.Plus(-Retention).Microseconds;
-        foreach (var (at, old) in state.Range<Expiry>(ByTime).Take(2).ToArray())
+        var expired = state.Range<Expiry>(ByTime).Take(2).TakeWhile(row => row.Value.At <= before).ToArray();
+        foreach (var (at, old) in expired)
         {
-            if (old.At > before)
-                return;
             state.Delete(at);
             state.DeleteExisting(old.Key, "the result of a call id is kept until it expires");
             Count(old.UsageKey, -old.Bytes);
         }
+
+        return expired.Length > 0;
     }
 
     private string KeyOf(GrainCall call) =>

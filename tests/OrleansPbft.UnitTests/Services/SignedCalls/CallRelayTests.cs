@@ -22,8 +22,11 @@ public sealed class CallRelayTests : IDisposable
         while (_relay.Cluster.LastEntry < Entries)
             _relay.Cluster.Submit(Web, nameof(KeyValueStore), KeyValueOperation.Increment("a"));
         var maySign = new TaskCompletionSource();
-        var batcher = new ReceiptBatcher(new ServerClient(_relay, maySign.Task));
-        var asked = Enumerable.Range(0, Entries).Select(index => batcher.GetAsync(index, Cancelled)).ToArray();
+        var server = new ServerClient(_relay, maySign.Task);
+        var batcher = new ReceiptBatcher(server);
+        List<Task<Receipt>> asked = [batcher.GetAsync(0, Cancelled)];
+        await server.ReceiptAsked.Task.InTime();
+        asked.AddRange(Enumerable.Range(1, Entries - 1).Select(index => batcher.GetAsync(index, Cancelled)));
         maySign.SetResult();
 
         var receipts = await Task.WhenAll(asked);

@@ -44,6 +44,9 @@ internal sealed class RelayUnderTest : TimeProvider, ICallRelay, IDisposable
 
     public FederationUnderTest Cluster { get; }
 
+    /// <summary>Guards the <see cref="Cluster"/> for a real relay, which collects receipts on another thread.</summary>
+    public Lock Gate { get; } = new();
+
     /// <summary>Its last epoch signs the receipts.</summary>
     public ClusterFile File { get; set; }
 

@@ -8,6 +8,8 @@ namespace OrleansPbft.Services.Tests.SignedCalls;
 internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string serviceName = GrainCall.Service)
     : IPbftClient
 {
+    public TaskCompletionSource ReceiptAsked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
     public static CallRelay RelayOf(RelayUnderTest relay, Task maySign) =>
         new(new ServerClient(relay, maySign), TestMembers.Key(Web).ClientId, relay);
 
@@ -25,21 +27,26 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
 
     public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken)
     {
+        ReceiptAsked.TrySetResult();
         await maySign;
-        return relay.Cluster.ReceiptOf(Web, ledgerIndex, relay.File);
+        lock (relay.Gate)
+            return relay.Cluster.ReceiptOf(Web, ledgerIndex, relay.File);
     }
 
-    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered) =>
-        Task.FromResult(
-            new BundleOutcome(
-                [
-                    .. operations.Select(operation =>
-                        relay.Cluster.Submit(Web, serviceName, operation.ToArray(), isOrdered)
-                    ),
-                ],
-                default,
-                default,
-                default
-            )
-        );
+    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
+    {
+        lock (relay.Gate)
+            return Task.FromResult(
+                new BundleOutcome(
+                    [
+                        .. operations.Select(operation =>
+                            relay.Cluster.Submit(Web, serviceName, operation.ToArray(), isOrdered)
+                        ),
+                    ],
+                    default,
+                    default,
+                    default
+                )
+            );
+    }
 }

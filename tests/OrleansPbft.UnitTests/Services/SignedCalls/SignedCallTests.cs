@@ -184,20 +184,56 @@ public sealed class SignedCallTests : IDisposable
     public void A_wrong_signature_costs_the_relay_a_verification() =>
         Assert.InRange(
             TryWhenFull(Edit(_relay.Sign(Deposit), Zoe, Web)).Work,
-            GrainPrices.StepsPerSignature,
+            GrainPrices.StepsPerToken,
             long.MaxValue
         );
 
-    private TriedCall TryWhenFull(string token)
+    [Fact]
+    public void The_calls_of_a_batch_scan_for_expired_ids_until_none_is_left()
+    {
+        for (var i = 0; i < 5; i++)
+            AssertDone(_relay.Submit(_relay.Sign(Deposit)));
+        _relay.Cluster.Wait(2 * IdempotencyStore.Retention);
+
+        var calls = TryBatch([.. Enumerable.Range(0, 5).Select(_ => _relay.Sign(Deposit))]);
+
+        Assert.Equal(
+            [2, 2, 1, 0, 0],
+            calls.Select(static call =>
+                call.Changes.Count(static change =>
+                    change.After.IsRemoval && change.After.KeySpan.IndexOf("~old/"u8) >= 0
+                )
+            )
+        );
+        // The fourth call has found nothing, so the fifth does not look.
+        Assert.InRange(
+            calls[3].Work - calls[4].Work,
+            GrainPrices.RowBytesPerRecord / GrainPrices.RowBytesPerStep,
+            long.MaxValue
+        );
+    }
+
+    private TriedCall TryWhenFull(string token) => TryBatch([token], isStateFull: true)[0];
+
+    private TriedCall[] TryBatch(string[] tokens, bool isStateFull = false)
     {
         var grains = _relay.Cluster.Grains;
         var runner = grains.CreateRunner(grains.Options, static (_, _) => { });
         runner.Open(grains.State.Copy());
-        return runner.Run(
-            Encoding.UTF8.GetBytes(token),
-            new(TestMembers.Key(Web).ClientId, new(1), new(1), 0, 0) { IsStateFull = true },
-            monitor: null
-        );
+        return
+        [
+            .. tokens.Select(
+                (token, position) =>
+                    runner.Run(
+                        Encoding.UTF8.GetBytes(token),
+                        new(TestMembers.Key(Web).ClientId, _relay.Cluster.Now, new(1), position, 0)
+                        {
+                            IsStateFull = isStateFull,
+                        },
+                        monitor: null
+                    )
+            ),
+        ];
     }
 
     private ECDsa Enroll(string key, string name)

@@ -133,10 +133,15 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
     {
         var maySign = new TaskCompletionSource();
         var honest = ServerClient.RelayOf(relay, maySign.Task);
-        string[] tokens = [.. Enumerable.Range(0, 8).Select(_ => relay.Sign(Deposit))];
-        var receipts = Task.WhenAll(tokens.Select(token => honest.SendAsync(token)));
+        var tokens = Enumerable.Range(0, 8).Select(_ => relay.Sign(Deposit)).ToArray();
+        var receipts = Task.WhenAll(
+            tokens.Select(async token => (token, Receipt: Receipt.Parse(await honest.SendAsync(token))))
+        );
         maySign.SetResult();
-        AddReceipt("a checkpoint after the entry", tokens[1], "returned", (await receipts)[1]);
+        var (sent, receipt) = (await receipts).First(static call =>
+            call.Receipt.Checkpoint.Note.Size > call.Receipt.Index + 1
+        );
+        AddReceipt("a checkpoint after the entry", sent, "returned", $"{receipt}");
     }
 
     private void RecordEpochs()
