@@ -61,6 +61,7 @@ internal static class Commands
         {
             Writes(),
             Business(),
+            Signed(),
             Cores(),
             Define(
                 "pages",
@@ -205,6 +206,28 @@ internal static class Commands
         }
 
         return [.. rows];
+    }
+
+    private static Command Signed()
+    {
+        var users = Positive("--users", "The number of users. Each makes one call at a time.", 64);
+        var accounts = Positive("--accounts", "The number of accounts.", 100_000);
+        var seconds = Positive("--seconds", "The duration of a row's turn in a round.", 4);
+        var warmUp = Positive("--warm-up", "The seconds of warm-up for each row.", 20);
+        return Define(
+            "signed",
+            "Payments that users sign, with verified receipts, compared with the same payments through ForUser.",
+            [users, accounts, Rounds, seconds, warmUp],
+            parsed =>
+                SignedCallReport.RunAsync(
+                    new(WorkloadKind.Pay, parsed.GetValue(users), parsed.GetValue(accounts))
+                    {
+                        Duration = TimeSpan.FromSeconds(parsed.GetValue(seconds)),
+                    },
+                    parsed.GetValue(Rounds),
+                    TimeSpan.FromSeconds(parsed.GetValue(warmUp))
+                )
+        );
     }
 
     private static Command Cores()

@@ -36,6 +36,7 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         var warmingUp = workload.WarmUp > TimeSpan.Zero ? RunAsync(workload) : null;
         await Task.Delay(workload.WarmUp);
         var time = ReadProcessorTime();
+        var clientTime = process.TotalProcessorTime;
         var nodeTimes = ReadThreads(NodeNanosecondsOf);
         var switches = ReadThreads(SwitchesOf);
         var sent = ReadLoopbackBytes();
@@ -48,6 +49,7 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         return measured with
         {
             ProcessorTime = (ReadProcessorTime() - time) / calls,
+            ClientTime = (process.TotalProcessorTime - clientTime).TotalSeconds / calls,
             NodeThreadTime = GrowthSince(nodeTimes, NodeNanosecondsOf).Max() / 1e9 / calls,
             Switches = GrowthSince(switches, SwitchesOf).Sum() / calls,
             SentBytes = (ReadLoopbackBytes() - sent) / calls / servers.Count(),

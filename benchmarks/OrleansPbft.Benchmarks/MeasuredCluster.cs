@@ -114,6 +114,15 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
     }
 
+    /// <summary>Like <see cref="StartAsync(string[])"/>, for a federation that has the <see cref="Workload.Domain"/>.</summary>
+    public async Task StartWithDomainAsync(params string[] keyOptions)
+    {
+        using var authority = KeyPair.Create();
+        var domain = $"domain={Workload.Domain} member=replica-0 keys={authority.ClientId}";
+        await StartAsync([.. keyOptions, "--role-authority", domain]);
+        KeyFile.Save(Path.Combine(ClientFolder, Workload.AuthorityKey), authority);
+    }
+
     public Uri EndpointOf(int replica) => new($"http://127.0.0.1:{port + 100 + replica}");
 
     public async Task<int> FindPrimaryAsync()

@@ -28,21 +28,33 @@ internal sealed class BusinessClient(PbftClient client)
     private long _orderLines;
     private long _unitsSold;
 
+#if !BEFORE_RC3
+    public required WebServer Server { get; init; }
+#endif
+
     public Task<Measurement> RunAsync(Workload workload)
     {
+#if BEFORE_RC3
+        IPbftClient[] payers = [client];
+#else
+        var payers = Server.ClientsOf(workload.Caller);
+#endif
         var keys = checked((int)workload.Keys);
         return workload.Kind switch
         {
             WorkloadKind.OpenAccounts => OpenAccountsAsync(workload.Callers, keys),
             WorkloadKind.OpenOrders => OpenOrdersAsync(workload.Callers, keys),
             WorkloadKind.OpenWarehouses => RunOnceAsync(_ => OpenWarehousesAsync(keys)),
-            WorkloadKind.Pay => RunTimedAsync(_ => PayAsync(Random.Shared.Next(keys))),
+            WorkloadKind.Pay => RunTimedAsync(caller =>
+                PayAsync(payers[caller % payers.Length], Random.Shared.Next(keys))
+            ),
             WorkloadKind.Edit => RunTimedAsync(_ => EditAsync(Random.Shared.Next(keys))),
             WorkloadKind.Read => RunTimedAsync(_ => ReadAsync(Random.Shared.Next(keys))),
             WorkloadKind.NewOrder => RunTimedAsync(_ => NewOrderAsync(keys)),
             WorkloadKind.Audit => RunOnceAsync(_ => AuditAsync()),
 
 #if !BEFORE_RC3
+            WorkloadKind.EnrollUsers => RunOnceAsync(_ => Server.StartAsync(workload.Callers)),
             WorkloadKind.OpenAssets or WorkloadKind.FindAssets or WorkloadKind.ReadHistory => AssetLoad.RunAsync(
                 client,
                 workload
@@ -60,7 +72,7 @@ internal sealed class BusinessClient(PbftClient client)
     private Task<Measurement> OpenAccountsAsync(int callers, int accounts)
     {
         _accounts = accounts;
-        return LoadGenerator.RepeatAsync(callers, accounts, PayAsync);
+        return LoadGenerator.RepeatAsync(callers, accounts, account => PayAsync(client, account));
     }
 
     private Task<Measurement> OpenOrdersAsync(int callers, int orders)
@@ -82,10 +94,10 @@ internal sealed class BusinessClient(PbftClient client)
         }
     }
 
-    private async Task PayAsync(long account)
+    private async Task PayAsync(IPbftClient payer, long account)
     {
         var amount = Random.Shared.Next(-5000, 5000);
-        await client.GetGrain<IAccount>(account).Pay(Random.Shared.Next(Tellers), amount);
+        await payer.GetGrain<IAccount>(account).Pay(Random.Shared.Next(Tellers), amount);
         Interlocked.Increment(ref _payments);
         Interlocked.Add(ref _amountPaid, amount);
     }

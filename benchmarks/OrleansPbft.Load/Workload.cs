@@ -8,6 +8,7 @@ internal enum WorkloadKind
     BulkFill,
 
     // These call the grains of OrleansPbft.Business.
+    EnrollUsers,
     OpenAccounts,
     OpenOrders,
     Pay,
@@ -28,10 +29,31 @@ internal enum WorkloadKind
     ProjectToPostgres,
 }
 
+/// <summary>Who makes a payment. Users need <see cref="WorkloadKind.EnrollUsers"/> first, which makes one for each caller.</summary>
+internal enum CallerKind
+{
+    Server,
+
+    /// <summary>The server calls for a user.</summary>
+    User,
+
+    /// <summary>A user signs the call, hands it to the server's relay, and verifies the receipt.</summary>
+    Signer,
+    SignerOverHttp,
+}
+
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>
 /// <param name="Keys">The run uses the keys whose numbers are below this limit.</param>
 internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
 {
+    /// <summary>The users' domain.</summary>
+    public const string Domain = "bank";
+
+    /// <summary>The file in the client's folder that has the key of that domain's role authority.</summary>
+    public const string AuthorityKey = "authority.pem";
+
+    public CallerKind Caller { get; init; }
+
     /// <summary>The number of the first key that a fill writes.</summary>
     public long FirstKey { get; init; }
 

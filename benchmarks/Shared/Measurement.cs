@@ -10,6 +10,9 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The processor time of an average server process for each call, in seconds; 0 if not measured.</summary>
     public double ProcessorTime { get; init; }
 
+    /// <summary>The processor time of the load process for each call, in seconds; 0 if not measured.</summary>
+    public double ClientTime { get; init; }
+
     /// <summary>
     /// The processor time for each call of the busiest thread that runs a replica's protocol, in seconds; 0 if not
     /// measured.
@@ -46,6 +49,7 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         )
         {
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
+            ClientTime = MedianOf(rounds.Select(static round => round.ClientTime)),
             NodeThreadTime = MedianOf(rounds.Select(static round => round.NodeThreadTime)),
             SentBytes = MedianOf(rounds.Select(static round => round.SentBytes)),
             Switches = MedianOf(rounds.Select(static round => round.Switches)),
