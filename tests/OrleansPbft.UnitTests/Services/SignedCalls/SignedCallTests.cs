@@ -195,7 +195,7 @@ public sealed class SignedCallTests : IDisposable
             AssertDone(_relay.Submit(_relay.Sign(Deposit)));
         _relay.Cluster.Wait(2 * IdempotencyStore.Retention);
 
-        var calls = TryBatch([.. Enumerable.Range(0, 5).Select(_ => _relay.Sign(Deposit))]);
+        var calls = TryBatch([.. Enumerable.Range(0, 5).Select(_ => _relay.Sign(Deposit))], _relay.Cluster.Now);
 
         Assert.Equal(
             [2, 2, 1, 0, 0],
@@ -213,9 +213,9 @@ public sealed class SignedCallTests : IDisposable
         );
     }
 
-    private TriedCall TryWhenFull(string token) => TryBatch([token], isStateFull: true)[0];
+    private TriedCall TryWhenFull(string token) => TryBatch([token], time: new(1), isStateFull: true)[0];
 
-    private TriedCall[] TryBatch(string[] tokens, bool isStateFull = false)
+    private TriedCall[] TryBatch(string[] tokens, Instant time, bool isStateFull = false)
     {
         var grains = _relay.Cluster.Grains;
         var runner = grains.CreateRunner(grains.Options, static (_, _) => { });
@@ -226,10 +226,7 @@ public sealed class SignedCallTests : IDisposable
                 (token, position) =>
                     runner.Run(
                         Encoding.UTF8.GetBytes(token),
-                        new(TestMembers.Key(Web).ClientId, _relay.Cluster.Now, new(1), position, 0)
-                        {
-                            IsStateFull = isStateFull,
-                        },
+                        new(TestMembers.Key(Web).ClientId, time, new(1), position, 0) { IsStateFull = isStateFull },
                         monitor: null
                     )
             ),
