@@ -204,6 +204,14 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Long_names_can_neither_lock_an_asset_nor_overflow_the_catalog()
+    {
+        var name = new string('x', Auction.MaxNameLength + 1);
+        await RefusedAsync(_sam.Client.GetGrain<IAuction>(name).Open(_sam.Asset("lamp"), _sam.Coin), "at most");
+        await RefusedAsync(OpenAsync((Enroll($"{name}@gallery"), 1)), "at most");
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task A_full_auction_ends_although_no_bidder_can_pay()
     {

@@ -58,6 +58,9 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
     /// <summary>Keeps the end of an auction within the limits of one call.</summary>
     public const int MaxBids = 50;
 
+    /// <summary>Keeps the key of an allowance, and the catalog's list of auctions, within their limits.</summary>
+    public const int MaxNameLength = 40;
+
     private Offer? _offer;
     private DateTimeOffset? _deadline;
     private Outcome _outcome = new(Phase.Open);
@@ -74,6 +77,7 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         // Otherwise a person could be named like the auction, and spend its allowances.
         if (Key.Contains('@'))
             throw new ArgumentException("The name of an auction has no @.");
+        RequireShort(Key);
         await token.Info(); // fails unless the token is defined
         await asset.Reserve();
         _offer = new(CallerName!, asset, token, Now);
@@ -84,6 +88,7 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         Require(Phase.Open);
         if (CallerName == Offer.Seller)
             throw new InvalidOperationException("The seller cannot bid.");
+        RequireShort(CallerName!);
         bids[CallerName!] = new(CallerName!, seal);
         if (bids.Count > MaxBids)
             throw new InvalidOperationException($"The auction has {MaxBids} bids already.");
@@ -128,6 +133,12 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         _outcome.Phase == Phase.Closed ? Finish() : Task.CompletedTask;
 
     public Task<Standing> Show() => Task.FromResult(new Standing(Key, Offer, [.. bids.Values], _deadline, _outcome));
+
+    private static void RequireShort(string name)
+    {
+        if (name.Length > MaxNameLength)
+            throw new ArgumentException($"The names of auctions and bidders have at most {MaxNameLength} characters.");
+    }
 
     /// <summary>Payment and delivery are one transaction.</summary>
     private async Task<Outcome> Finish()

@@ -52,7 +52,7 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
 
     public Task<Standing[]> LatestAuctions()
     {
-        var found = FindKeys<IAuction>(nameof(Auction.OpenedAt), ValueRange.All.Descending(), limit: 10);
+        var found = FindKeys<IAuction>(nameof(Auction.OpenedAt), ValueRange.All.Descending(), limit: 4);
         return Task.WhenAll(found.Keys.Select(id => GrainFactory.GetGrain<IAuction>(id).Show()));
     }
 

@@ -79,8 +79,7 @@ public sealed class CallRelay : ICallRelay
 
     private async Task<string> RelayAsync(SignedCall signed, byte[] token, Digest digest)
     {
-        var recent = _backoff.FindRecent(digest, signed.ExpiresAt);
-        var queue = (signed.Signer, IsReplay: recent is not null);
+        var queue = (signed.Signer, _backoff.IsReplay(digest, signed.ExpiresAt));
         try
         {
             if (CountCall(queue, 1) > MaxCallsOfSigner)
@@ -89,7 +88,7 @@ public sealed class CallRelay : ICallRelay
                     "busy",
                     $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one has ended."
                 );
-            var index = recent ?? await RecordAsync(signed, token, digest);
+            var index = _backoff.FindRecent(digest, signed.ExpiresAt) ?? await RecordAsync(signed, token, digest);
             return $"{await _receipts.GetAsync(index, CancellationToken.None)}";
         }
         finally

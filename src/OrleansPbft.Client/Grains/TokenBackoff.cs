@@ -13,6 +13,9 @@ internal sealed class TokenBackoff(TimeProvider time)
 
     private readonly GenerationalMap<Digest, Submission> _last = new(capacity: 65_536);
 
+    /// <summary>False only for a token that may come straight from its signer.</summary>
+    public bool IsReplay(Digest token, Instant expiry) => HasPassed(expiry) || _last.TryGet(token, out _);
+
     /// <summary>Returns the ledger index of the last submission, or null if the token may be submitted now.</summary>
     public long? FindRecent(Digest token, Instant expiry) =>
         FindLast(token, expiry) is { Count: >= FreeSubmissions } last
@@ -23,10 +26,10 @@ internal sealed class TokenBackoff(TimeProvider time)
     public void Record(Digest token, Instant expiry, long ledgerIndex) =>
         _last.Set(token, new(time.GetUtcNow(), ledgerIndex, (FindLast(token, expiry)?.Count ?? 0) + 1));
 
+    private bool HasPassed(Instant expiry) => Instant.Of(time.GetUtcNow()) >= expiry;
+
     private Submission? FindLast(Digest token, Instant expiry) =>
-        _last.TryGet(token, out var last) && (Instant.Of(last.At) >= expiry || Instant.Of(time.GetUtcNow()) < expiry)
-            ? last
-            : null;
+        _last.TryGet(token, out var last) && (Instant.Of(last.At) >= expiry || !HasPassed(expiry)) ? last : null;
 
     private readonly record struct Submission(DateTimeOffset At, long LedgerIndex, int Count);
 }

@@ -32,7 +32,10 @@ const statuses = ['done', 'failed', 'rejected', 'resultTooLarge', 'notAgreed', '
 export interface LedgerCall {
   /** The called service, such as `Grains`. */
   readonly service: string;
-  /** Unless it is `done`, nothing changed. A signed call that has failed, expired or met a conflict is `rejected`. */
+  /**
+   * Unless it is `done`, nothing changed. A signed call that has failed, expired or met a conflict is `rejected`, unless
+   * it {@link isAbridged}.
+   */
   readonly status: (typeof statuses)[number];
   /** If true, nothing changed, whatever the status. {@link operation} is only a SHA-256, and a reason may be cut. */
   readonly isAbridged: boolean;

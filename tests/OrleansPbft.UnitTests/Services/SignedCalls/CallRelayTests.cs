@@ -104,6 +104,21 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
+    public async Task Old_tokens_do_not_take_the_places_of_new_calls()
+    {
+        var maySign = new TaskCompletionSource();
+        var relay = ServerClient.RelayOf(_relay, maySign.Task);
+        var old = Enumerable.Range(0, CallRelay.MaxCallsOfSigner).Select(_ => _relay.Sign(Deposit)).ToArray();
+        _relay.Cluster.Wait(TimeSpan.FromHours(1));
+        var calls = old.Append(_relay.Sign(Deposit)).Select(token => relay.SendAsync(token, Cancelled)).ToArray();
+        maySign.SetResult();
+
+        await Task.WhenAll(calls);
+
+        Assert.NotEqual(0, _relay.Cents);
+    }
+
+    [Fact]
     public async Task Replays_add_ever_fewer_entries_but_an_expiry_is_reported_at_once()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
