@@ -53,9 +53,11 @@ internal sealed class Replica : IReplicaState
         // execution and the pool are up to date.
         // The components that run grain code come last, because no batch can be executed while that code runs.
         var prefetcher = new Prefetcher(_context, state);
+        _jobs = new(_context);
+        _endorser = new(_context, state, _jobs);
         _components =
         [
-            _jobs = new(_context),
+            _jobs,
             prefetcher,
             _executor = new(_context, state, prefetcher),
             _checkpointer = new(_context, state.Store),
@@ -71,8 +73,8 @@ internal sealed class Replica : IReplicaState
             _viewChanger,
             _donor = new(_context, state),
             new Scrubber(_context, state.Store.Storage),
-            _endorser = new(_context, state, _jobs),
-            _reads = new(_context, state, _jobs),
+            _reads = new(_context, state, _jobs, _endorser),
+            _endorser,
         ];
     }
 
@@ -278,6 +280,12 @@ internal sealed class Replica : IReplicaState
     }
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
+
+    /// <inheritdoc cref="ReplicatedState.IsBackground"/>
+    public bool IsBackground(ReadOnlyMemory<byte> operation) => _executor.IsBackground(operation);
+
+    /// <inheritdoc cref="ReplicatedState.OrganisationOf"/>
+    public ClientId OrganisationOf(ClientId client) => _executor.OrganisationOf(client);
 
     /// <inheritdoc cref="LeaderUpdater.TryAcceptProposals"/>
     public bool TryAcceptProposals(ReadOnlySpan<Effect> effects) => _leader.TryAcceptProposals(effects);

@@ -14,6 +14,12 @@ internal static class TimeLimits
     /// <summary>A trial skips the rest of its draft after this time, so that other clients get their turn.</summary>
     public static readonly TimeSpan TrialSlice = TimeSpan.FromSeconds(1);
 
+    /// <summary>Replaces <see cref="TrialSlice"/> once jobs have become this long while another caller is active.</summary>
+    public static readonly TimeSpan Turn = TrialSlice / 4;
+
+    /// <summary>A single call of this duration is long. Shorter delays also come from the collector and the kernel.</summary>
+    public static readonly TimeSpan LongCall = TimeSpan.FromMilliseconds(40);
+
     /// <summary>A read is abandoned once a batch has waited for it this long.</summary>
     public static readonly TimeSpan BatchBehindRead = TrialSlice;
 
@@ -44,6 +50,12 @@ internal static class TimeLimits
 
     /// <summary>How much of a replica's time an idle client or peer may use at once for its requests.</summary>
     public static readonly TimeSpan RequestBurst = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>How much a client may use at once for long calls, so that an occasional report throttles nobody.</summary>
+    public static readonly TimeSpan LongCallBurst = TrialSlice;
+
+    /// <summary>A busy client asks again within this time after an answer.</summary>
+    public static readonly TimeSpan ThinkTime = TimeSpan.FromMilliseconds(10);
 
     /// <summary>How much of a replica's time an idle peer may use at once for its other messages.</summary>
     public static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
@@ -91,6 +103,8 @@ internal static class TimeLimits
     static TimeLimits()
     {
         Invariant.RequireAbove(BatchBehindRead, ReadSlice + WatchdogTick, "one pause abandons no quick read");
+        Invariant.RequireAbove(Turn, LongCall, "a turn has room for several short calls");
+        Invariant.RequireAbove(RequestBurst, LongCall, "one short call puts no client in debt");
         Invariant.RequireAbove(HangGrace, 2 * WatchdogTick, "one pause does not make a slow call hang");
         Invariant.RequireAtLeast(
             MaxThrottles * ClientThrottle,

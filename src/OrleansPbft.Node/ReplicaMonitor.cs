@@ -127,6 +127,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
             Quarantines = _resources.ListQuarantines(),
+            Throttles = _loop.Shares.Clients.Describe(),
         };
 
     /// <summary>

@@ -94,6 +94,13 @@ public sealed record ReplicaHealthDocument
         init;
     }
 
+    /// <summary>Up to eight clients that the replica has throttled for at least 1 s, and still within the last 10 s.</summary>
+    public IReadOnlyList<ThrottleDocument> Throttles
+    {
+        get => field ?? [];
+        init;
+    }
+
     /// <summary>The grain calls that the replica's silo refuses now.</summary>
     public IReadOnlyList<QuarantineDocument> Quarantines
     {

@@ -24,6 +24,13 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     /// <summary>True while a draft waits, so that this replica asks for earlier batches that it lacks.</summary>
     public override bool HasOpenWork => _drafts.Count > 0;
 
+    /// <summary>True if the draft for the next slot waits only for the thread of the application's code.</summary>
+    public bool IsTrialDue =>
+        _drafts is [var draft, ..]
+        && draft.Sequence == Replica.LastExecuted.Next
+        && LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) != true
+        && state is { HasEnded: false, IsCheckpointDue: false };
+
     /// <summary>Keeps a draft until this replica has executed the batches before it.</summary>
     /// <remarks>
     /// The view's time-outs pause during a trial, so a faulty primary must not be able to cause one trial after
@@ -67,13 +74,9 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     public override void Poll()
     {
         DropOldDrafts();
-        if (
-            _drafts is not [var draft, ..]
-            || draft.Sequence != Replica.LastExecuted.Next
-            || LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) == true
-            || !Replica.MayStartJob
-        )
+        if (!IsTrialDue || !Replica.MayStartJob)
             return;
+        var draft = _drafts[0];
         if (state.TryCreateTrial(draft.Batch) is not { } trial)
             return;
         Report(ProtocolEventKind.TrialStarted, draft.Sequence, draft.Batch.Digest, batch: draft.Batch);
@@ -105,6 +108,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     /// <summary>Reports where an executed batch differs from our own trial.</summary>
     public void OnExecuted(ReplicaEvent.BatchExecuted executed)
     {
+        DropOldDrafts();
         if (executed.Batch.Outcome is not { } agreed)
             return;
         var accepted = agreed.Outcomes.Length;

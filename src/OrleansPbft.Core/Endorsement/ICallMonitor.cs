@@ -9,6 +9,9 @@ internal interface ICallMonitor
     /// <summary>True once the job has taken so long that it should begin no further call.</summary>
     bool IsOverdue => false;
 
+    /// <summary>True if the current request or read should end after the call that has just returned.</summary>
+    bool IsTurnOver => false;
+
     /// <summary>The job begins a request or a read, which lasts until the next request or the job's end.</summary>
     void OnRequest(RequestId request);
 

@@ -51,16 +51,18 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
         var results = Sandbox.Results;
         results.Start(read.Operations.Length);
         var work = 0L;
+        var isOver = false;
         AnsweredCall last = default;
         foreach (var operation in read.Operations)
         {
             monitor?.OnOperation(position: 0);
             last =
-                results.IsFull || work >= Sandbox.Options.MaxClientWork
+                isOver
                     ? new(new(ExecutionStatus.NotExecuted, default))
                     : Sandbox.Query(operation, read.Client, monitor);
             results.Add(last.Result.Status, last.Result.Data.Span);
             work += last.Work;
+            isOver = isOver || results.IsFull || work >= Sandbox.Options.MaxClientWork || monitor?.IsTurnOver == true;
         }
 
         return new(read, results.ToArray(), last.Awaited);

@@ -84,7 +84,7 @@ internal sealed class Trial : ServiceJob
             // An idle poll has no writes. It needs an outcome only if its request would otherwise be deferred.
             if (!call.IsIdle || i == 0)
                 Append(call);
-            if (call.IsIdle)
+            if (call.IsIdle || monitor?.IsTurnOver == true)
                 return;
         }
     }

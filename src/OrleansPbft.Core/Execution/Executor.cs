@@ -78,6 +78,10 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
         }
     }
 
+    public bool IsBackground(ReadOnlyMemory<byte> operation) => state.IsBackground(operation);
+
+    public ClientId OrganisationOf(ClientId client) => state.OrganisationOf(client);
+
     /// <inheritdoc cref="IReplicaState.IsAllowed"/>
     public bool IsAllowed(ClientId client) => state.Allows(client);
 

@@ -5,22 +5,23 @@ namespace OrleansPbft.Core;
 /// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
 /// so the client can tell that a replica is behind.
 /// </remarks>
-internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs)
+internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs, Endorser endorser)
     : ReplicaComponent(context)
 {
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
-    private readonly ReadQueue _awaitingJob = new();
+    private readonly RoundRobin<ClientId, Read> _awaitingJob = new();
     private readonly LongPolls _polls = new(context.Options.MaxPendingRequests);
     private readonly IWatchedService? _watched = state.Services.OfType<IWatchedService>().FirstOrDefault();
     private readonly Dictionary<ClientId, long> _waitingByClient = []; // in the units of RoomOf
     private long _usedRoom;
+    private SequenceNumber? _lastJobAt;
 
     /// <summary>
     /// If reads wait although a job could start, their clients have exceeded their shares of the replica's time. No
     /// event announces the end of that wait, so the handler checks again soon.
     /// </summary>
     public override Instant NextDue =>
-        !_awaitingJob.IsEmpty && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
+        _awaitingJob.Count > 0 && Replica.MayStartJob ? Now.Plus(Options.BusyRetryAfter / 5) : Instant.Never;
 
     /// <summary>
     /// False while the state differs from the certified state, is unusable after a storage error, or is not durable.
@@ -83,22 +84,24 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
             var (read, prepared) = _waiting.Dequeue();
             UseRoom(read.Client, -RoomOf(read));
             var resumed = read.AfterWaitingFor(prepared);
-            if (CanAnswer && !Context.Scheduler.TryRequeue(resumed))
+            if (CanAnswer && (NeedsJob(read) || !Context.Scheduler.TryRequeue(resumed)))
                 OnRead(resumed);
         }
 
-        // Reads of grains run the application's code, so a job answers them on another thread.
+        // Reads of grains run the application's code, so a job answers them on another thread. One job goes
+        // before each trial, so that a read which has waited for one batch does not wait for the next trial too.
         while (
-            !_awaitingJob.IsEmpty
+            _awaitingJob.Count > 0
             && Context.Events.Count == 0
             && Replica.MayStartJob
-            && _awaitingJob.Peek(ReadJob.MaxReads, Context.Scheduler) is [_, ..] next
+            && !(_lastJobAt == state.LastExecuted && endorser.IsTrialDue)
+            && PeekReads() is [_, ..] next
         )
         {
             if (next.Find(read => !CanAnswer || !Replica.IsAllowed(read.Client)) is { } dropped)
                 Dequeue(dropped);
             else
-                jobs.Start(new ReadJob(state.OpenSandbox(), next));
+                StartJob(next);
         }
 
         if (Replica.RunningJob is ReadJob running)
@@ -129,9 +132,21 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
         }
     }
 
+    private bool NeedsJob(Read read) => state.IsProgramAgreed && state.Endorsed.Includes(read.Operations[0].Span);
+
+    /// <summary>Returns the oldest read of each of the next clients that are not throttled.</summary>
+    private List<Read> PeekReads() =>
+        [.. _awaitingJob.InTurns().Take(_awaitingJob.Parties).Where(read => !Context.Scheduler.IsThrottled(read.Client)).Take(ReadJob.MaxReads)];
+
+    private void StartJob(List<Read> reads)
+    {
+        _lastJobAt = state.LastExecuted;
+        jobs.Start(new ReadJob(state.OpenSandbox(), reads));
+    }
+
     private void Dequeue(Read read)
     {
-        _awaitingJob.RemoveOldest(read.Client);
+        _awaitingJob.RemoveFirst(read.Client);
         UseRoom(read.Client, -RoomOf(read));
     }
 
@@ -185,10 +200,10 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
     private void Answer(Read read, SequenceNumber prepared)
     {
         Invariant.Require(CanAnswer, "a read is answered only from a right and durable state");
-        if (state.IsProgramAgreed && state.Endorsed.Includes(read.Operations[0].Span))
+        if (NeedsJob(read))
         {
             if (TryUseRoom(read, prepared))
-                _awaitingJob.Add(read.AfterWaitingFor(prepared));
+                _awaitingJob.Add(read.Client, new(read.AfterWaitingFor(prepared)));
         }
         else if (state.Query(read, out _) is { } results)
         {

@@ -317,8 +317,7 @@ internal sealed class RequestQueue
     /// <summary>The waiting requests of one client, in a queue for each session. The sessions take turns.</summary>
     private sealed class Lane(ClientId client)
     {
-        private readonly Dictionary<SessionId, LinkedListNode<LinkedList<Queued>>> _bySession = [];
-        private readonly LinkedList<LinkedList<Queued>> _turns = [];
+        private readonly RoundRobin<SessionId, Queued> _sessions = new();
         private readonly LinkedList<Queued> _byArrival = new();
 
         public ClientId Client => client;
@@ -367,32 +366,17 @@ internal sealed class RequestQueue
 
         public void Add(Queued queued, bool goesFirst)
         {
-            var session = queued.Request.Id.Session;
-            if (!_bySession.TryGetValue(session, out var turn))
-                _bySession.Add(session, turn = _turns.AddLast(new LinkedList<Queued>()));
-            if (goesFirst)
-            {
-                turn.Value.AddFirst(queued.SessionNode);
-                _turns.Remove(turn);
-                _turns.AddFirst(turn);
-            }
-            else
-            {
-                turn.Value.AddLast(queued.SessionNode);
-            }
-
+            _sessions.Add(queued.Request.Id.Session, queued.SessionNode, goesFirst);
             _byArrival.AddLast(queued.ArrivalNode);
             Bytes += BytesOf(queued.Request);
         }
 
-        public Queued Peek() => _turns.First!.Value.First!.Value;
+        public Queued Peek() => _sessions.Next.Item;
 
         public Queued Take()
         {
-            var queued = Peek();
-            var turn = _turns.First!;
-            _turns.RemoveFirst();
-            _turns.AddLast(turn);
+            var (session, queued) = _sessions.Next;
+            _sessions.EndTurn(session);
             Remove(queued);
             InFlight++;
             return queued;
@@ -415,10 +399,7 @@ internal sealed class RequestQueue
         {
             _byArrival.Remove(queued.ArrivalNode);
             Bytes -= BytesOf(queued.Request);
-            var line = queued.SessionNode.List!;
-            line.Remove(queued.SessionNode);
-            if (line.Count == 0 && _bySession.Remove(queued.Request.Id.Session, out var turn))
-                _turns.Remove(turn);
+            _sessions.Remove(queued.Request.Id.Session, queued.SessionNode);
         }
     }
 

@@ -7,8 +7,7 @@ namespace OrleansPbft.Core;
 /// <param name="repeatAfter">When a request that still waits is sent again, because it may have been lost.</param>
 internal sealed class ForwardQueue(TimeSpan repeatAfter)
 {
-    private readonly Dictionary<ClientId, LinkedListNode<LinkedList<PendingRequest>>> _byClient = [];
-    private readonly LinkedList<LinkedList<PendingRequest>> _turns = [];
+    private readonly RoundRobin<ClientId, PendingRequest> _turns = new();
     private readonly LinkedList<PendingRequest> _forwarded = []; // the oldest first
 
     /// <summary>The earliest time at which <see cref="Next"/> returns a request.</summary>
@@ -19,10 +18,7 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
     public void Enqueue(PendingRequest pending)
     {
         Remove(pending);
-        var client = pending.Request.Id.Client;
-        if (!_byClient.TryGetValue(client, out var turn))
-            _byClient.Add(client, turn = _turns.AddLast(new LinkedList<PendingRequest>()));
-        turn.Value.AddLast(pending.ForwardNode);
+        _turns.Add(pending.Request.Id.Client, pending.ForwardNode);
     }
 
     /// <summary>
@@ -32,11 +28,11 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
     {
         while (_forwarded.First?.Value is { } oldest && oldest.ForwardedAt.Plus(repeatAfter) <= now)
             Enqueue(oldest);
-        if (_turns.First is not { } turn)
+        if (_turns.Count == 0)
             return null;
-        _turns.RemoveFirst();
-        _turns.AddLast(turn);
-        return turn.Value.First!.Value;
+        var (client, next) = _turns.Next;
+        _turns.EndTurn(client);
+        return next;
     }
 
     public void MarkForwarded(PendingRequest pending, Instant now)
@@ -48,10 +44,9 @@ internal sealed class ForwardQueue(TimeSpan repeatAfter)
 
     public void Remove(PendingRequest pending)
     {
-        if (pending.ForwardNode.List is not { } list)
-            return;
-        list.Remove(pending.ForwardNode);
-        if (list != _forwarded && list.Count == 0 && _byClient.Remove(pending.Request.Id.Client, out var turn))
-            _turns.Remove(turn);
+        if (pending.ForwardNode.List == _forwarded)
+            _forwarded.Remove(pending.ForwardNode);
+        else if (pending.ForwardNode.List is not null)
+            _turns.Remove(pending.Request.Id.Client, pending.ForwardNode);
     }
 }

@@ -41,7 +41,7 @@ internal interface IClientList
 
     /// <summary>
     /// Returns the client that added <paramref name="client"/> to the list. Zero if <paramref name="client"/> is in the
-    /// cluster file, or is not listed.
+    /// cluster file, or is not listed. Any thread may ask.
     /// </summary>
     ClientId AllowedBy(ClientId client);
 

@@ -23,6 +23,12 @@ internal interface IReplicatedService
     /// <summary>Returns true if the operation only runs work that earlier calls have scheduled.</summary>
     bool IsPoll(ReadOnlySpan<byte> operation) => false;
 
+    /// <summary>
+    /// True for an operation for which no caller waits, such as a poll or a subscriber's read. It gets its turn like any
+    /// other, but no client is throttled for its sake. The answer never affects a result.
+    /// </summary>
+    bool IsBackground(ReadOnlySpan<byte> operation) => IsPoll(operation);
+
     /// <summary>Is called after each batch with requests, and may delete a limited amount of unneeded data.</summary>
     void EndBatch() { }
 

@@ -288,6 +288,14 @@ internal sealed class ReplicatedState
     /// <inheritdoc cref="RequestAdmission.Answer"/>
     internal Reply? Answer(Request request, View view, ReplicaId self) => Admission.Answer(request, view, self);
 
+    /// <inheritdoc cref="IReplicatedService.IsBackground"/>
+    internal bool IsBackground(ReadOnlyMemory<byte> operation) =>
+        FindService(operation)?.IsBackground(ServiceAddress.Remove(operation, _services.Length).Span) == true;
+
+    /// <summary>Returns the client of the cluster file that has allowed a client, or else that client itself.</summary>
+    internal ClientId OrganisationOf(ClientId client) =>
+        _clients?.AllowedBy(client) is { } allowing && allowing != default ? allowing : client;
+
     /// <summary>True if the client may use the cluster now.</summary>
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
@@ -717,8 +725,10 @@ internal sealed class ReplicatedState
             : WorkloadKind.Request;
 
     private bool IsPoll(ReadOnlyMemory<byte> operation) =>
-        (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } service
-        && _services[service].IsPoll(ServiceAddress.Remove(operation, _services.Length).Span);
+        FindService(operation)?.IsPoll(ServiceAddress.Remove(operation, _services.Length).Span) == true;
+
+    private IReplicatedService? FindService(ReadOnlyMemory<byte> operation) =>
+        (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } index ? _services[index] : null;
 
     /// <summary>
     /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its

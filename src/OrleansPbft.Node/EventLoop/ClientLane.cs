@@ -13,8 +13,8 @@ namespace OrleansPbft.Node;
 /// </remarks>
 internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bounds)
 {
-    private readonly Dictionary<ClientId, Share> _shares = [];
-    private readonly Queue<ClientId> _turns = [];
+    private readonly RoundRobin<ClientId, IncomingEnvelope> _turns = new();
+    private readonly Dictionary<ClientId, long> _bytes = [];
 
     /// <summary>
     /// Moves the first client that is not throttled (for using too much of the replica's time) to the front of the
@@ -24,13 +24,13 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
     {
         payer = default;
         var earliest = Instant.Never;
-        for (var left = _turns.Count; left > 0; left--)
+        for (var left = _turns.Parties; left > 0; left--)
         {
-            payer = Account.Of(_turns.Peek());
+            payer = Account.Of(_turns.Next.Party);
             earliest = Instant.Min(earliest, shares.ThrottledUntil(payer));
             if (earliest <= now)
                 break;
-            _turns.Enqueue(_turns.Dequeue());
+            _turns.EndTurn(payer.Client);
         }
 
         return earliest;
@@ -39,36 +39,24 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
     protected override bool TryEnqueue(in IncomingEnvelope envelope)
     {
         var client = ClientOf(envelope);
-        if (!_shares.TryGetValue(client, out var share))
-        {
-            _shares.Add(client, share = new());
-            _turns.Enqueue(client);
-        }
-        else if (
-            share.Waiting.Count >= Bounds.Count - Count
-            || share.Bytes + envelope.Bytes.Length > Bounds.Bytes - Bytes
-        )
-        {
+        var bytes = _bytes.GetValueOrDefault(client) + envelope.Bytes.Length;
+        if (_turns.CountOf(client) >= Bounds.Count - Count || bytes > Bounds.Bytes - Bytes)
             return false;
-        }
-
-        share.Waiting.Enqueue(envelope);
-        share.Bytes += envelope.Bytes.Length;
+        _turns.Add(client, new(envelope));
+        _bytes[client] = bytes;
         return true;
     }
 
     protected override bool TryDequeue(out IncomingEnvelope envelope)
     {
         envelope = default;
-        if (!_turns.TryDequeue(out var client))
+        if (_turns.Count == 0)
             return false;
-        var share = _shares[client];
-        envelope = share.Waiting.Dequeue();
-        share.Bytes -= envelope.Bytes.Length;
-        if (share.Waiting.Count > 0)
-            _turns.Enqueue(client);
-        else
-            _shares.Remove(client);
+        (var client, envelope) = _turns.Next;
+        _turns.RemoveFirst(client);
+        _bytes[client] -= envelope.Bytes.Length;
+        if (_turns.CountOf(client) == 0)
+            _bytes.Remove(client);
         return true;
     }
 
@@ -77,11 +65,4 @@ internal sealed class ClientLane(LaneBounds bounds, WireLimits limits) : Lane(bo
         : EnvelopeFrame.TryRead(envelope.Bytes, limits, out var frame) == RejectReason.None && frame.IsFromClient
             ? ClientId.Of(frame.ClientKey.Span)
         : default;
-
-    private sealed class Share
-    {
-        public Queue<IncomingEnvelope> Waiting { get; } = [];
-
-        public long Bytes { get; set; }
-    }
 }

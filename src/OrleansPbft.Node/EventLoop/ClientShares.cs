@@ -1,153 +1,261 @@
+using OrleansPbft.Admin;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Limits each client's share of a replica's processing time (ADR 0019). A client is charged the time that its messages
-/// take, and must wait once it has exceeded its share. Thread-safe.
-/// </summary>
+/// <summary>Decides which clients must let their turns pass, in all queues of a replica (ADR 0081). Thread-safe.</summary>
 /// <remarks>
-/// While another client is active and within its share, no client gets more than 40 % of the time. A client is not
-/// charged for time that no other client could have used.
+/// <para><b>A client in debt yields to busy clients that owe less</b>, and only for as long as they stay busy
+/// (<see cref="ClientDemand"/>). Debts are paid off by a virtual clock, as in WF2Q+. That clock runs at least as fast as
+/// the real one, and never lags behind the busy client that owes least. So that client is never throttled.</para>
+/// <para><b>Long calls and floods have fixed shares beside any other caller</b>, because they delay even a light client.
+/// Only their senders ever wait for an idle replica.</para>
 /// </remarks>
-internal sealed class ClientShares(HostClock clock)
+/// <param name="organisationOf">See <see cref="ReplicatedState.OrganisationOf"/>. By default each client is its own.</param>
+internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? organisationOf = null)
 {
     /// <summary>
-    /// The share of one client. The share does not shrink with the number of active clients, because most clients need
-    /// almost no time.
+    /// The share that a client may always have. It is below a half, because the rounds of agreement take time too.
     /// </summary>
     private const double Fraction = 0.4;
 
     /// <summary>
-    /// The share for the work that grains schedule, such as reminders. It is smaller than a client's share, because the
-    /// client whose calls schedule that work uses its own share in addition.
+    /// Scheduled work counts this many times, because the client whose calls schedule that work has its own share too.
     /// </summary>
-    private const double ScheduledFraction = 0.25;
+    private const int ScheduledWeight = 3;
 
-    private const int MaxActive = 4;
+    private const int MaxTracked = 8;
     private const int MinPruned = 4096;
 
-    /// <summary>
-    /// Each charge extends the period in which a client counts as active by this much. Time spent on other clients does
-    /// not use up that period.
-    /// </summary>
-    private static readonly TimeSpan ActivityPerCharge = TimeSpan.FromMilliseconds(50);
+    /// <summary>A client yields at most this long at a time, because the other clients may catch up or leave.</summary>
+    private static readonly TimeSpan Recheck = 5 * TimeLimits.ThinkTime;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<ClientId, TimeShare> _shares = [];
-    private readonly List<(ClientId Client, Instant Until)> _active = []; // the most recent last
+    private readonly Dictionary<ClientId, ClientAccount> _accounts = [];
+    private readonly ClientAccount _scheduled = new(client: default, organisation: default);
+    private readonly List<ClientAccount> _callers = []; // the most recent last
+    private readonly List<ClientAccount> _busy = []; // those that owe least; some may no longer be busy
+    private readonly List<ClientAccount> _heavy = [];
+    private TimeSpan _virtualLead; // of the virtual clock over the real one
+    private TimeSpan _stalled; // by how much the clock of ClientDemand lags behind the real one
     private int _pruneAt = MinPruned;
 
-    /// <summary>
-    /// The pseudo-client that is charged for reminders, one-way calls and purging. No real client has this id.
-    /// </summary>
-    private static ClientId Scheduled => new(UInt128.MaxValue);
-
     /// <summary>How long a silo should wait before it polls for scheduled work; zero or less if it need not.</summary>
-    public TimeSpan ScheduledWorkDelay => DelayOf(Scheduled);
+    public TimeSpan ScheduledWorkDelay
+    {
+        get
+        {
+            var now = clock.Now;
+            lock (_gate)
+                return Throttle(_scheduled, now).Since(now);
+        }
+    }
 
-    /// <summary>How long a client must wait; zero or less if it is within its share.</summary>
-    public TimeSpan DelayOf(ClientId client) => ThrottledUntil(client).Since(clock.Now);
-
-    /// <summary>When a client may be served again. It is in the past unless the client has exceeded its share.</summary>
+    /// <summary>When to ask again whether a client may be served. It is not in the future if the client may be now.</summary>
     public Instant ThrottledUntil(ClientId client)
     {
         lock (_gate)
-            return _shares.GetValueOrDefault(client)?.ThrottledUntil ?? default;
+            return _accounts.TryGetValue(client, out var account) ? Throttle(account, clock.Now) : default;
+    }
+
+    /// <summary>True if a caller other than this client was lately active, and could be served now.</summary>
+    public bool HasOtherCaller(ClientId client)
+    {
+        lock (_gate)
+            return FindCaller(AccountOf(client), clock.Now, TimeSpan.Zero) is not null;
+    }
+
+    /// <summary>Notes that a caller waits for a request or a read. Do not report background operations.</summary>
+    public void OnAsked(RequestId id, bool isRead)
+    {
+        lock (_gate)
+        {
+            var account = AccountOf(id.Client);
+            account.Demand.OnAsked(id, isRead, clock.Now.Plus(-_stalled));
+            if (!_callers.Remove(account) && _callers.Count == MaxTracked)
+                _callers.RemoveAt(0);
+            _callers.Add(account);
+        }
+    }
+
+    /// <param name="now">Equal for answers that leave together.</param>
+    public void OnAnswered(RequestId id, Instant now)
+    {
+        lock (_gate)
+        {
+            if (!_accounts.TryGetValue(id.Client, out var account))
+                return;
+            account.Demand.OnAnswered(id, now.Plus(-_stalled));
+            if (IsBusy(account, now) && !_busy.Contains(account))
+                TrackBusy(account, now);
+        }
+    }
+
+    /// <summary>Notes that the replica could not receive for a time, which therefore makes no client seem slow.</summary>
+    public void OnStalled(TimeSpan duration)
+    {
+        lock (_gate)
+            _stalled += duration;
     }
 
     /// <summary>Charges a client for work that has just ended.</summary>
-    /// <param name="cost">How long the work took.</param>
-    /// <param name="surcharge">The additional cost that the work causes later, or at other replicas.</param>
-    /// <returns>How long the client must wait now; zero or less if it is within its share.</returns>
-    public TimeSpan Charge(ClientId client, TimeSpan cost, TimeSpan surcharge = default)
+    /// <returns>How long the client must wait now; zero or less if it need not.</returns>
+    public TimeSpan Charge(ClientId client, in ClientCost cost)
     {
         var now = clock.Now;
         lock (_gate)
         {
-            MarkActive(client, now, cost);
-            if (HasCompetitor(client, now))
-                ShareOf(client, now).Charge(now, cost, client == Scheduled ? ScheduledFraction : Fraction, surcharge);
-            return _shares.GetValueOrDefault(client)?.ThrottledUntil.Since(now) ?? TimeSpan.Zero;
+            var account = AccountOf(client);
+            Charge(account, cost, now);
+            return Throttle(account, now).Since(now);
         }
     }
 
     /// <summary>
     /// Charges for a poll, which is a request that a silo sends as a client to make the replicas run the due scheduled
-    /// work. That work has its own share, because the polling client has not caused it.
+    /// work. That work has its own account, because the polling client has not caused it.
     /// </summary>
-    /// <returns>
-    /// The part of the cost that the polling client must also pay, because it polled before
-    /// <see cref="ScheduledWorkDelay"/> had passed.
-    /// </returns>
-    public TimeSpan ChargeScheduledWork(TimeSpan cost, TimeSpan surcharge)
+    /// <returns>True if the poll came before <see cref="ScheduledWorkDelay"/> had passed. Its sender must then pay too.</returns>
+    public bool ChargeScheduledWork(in ClientCost cost)
     {
-        var tooEarlyBy = TimeSpans.Max(TimeSpan.Zero, ScheduledWorkDelay);
-        Charge(Scheduled, cost, surcharge);
-        return TimeSpans.Min(cost, tooEarlyBy);
+        var now = clock.Now;
+        lock (_gate)
+        {
+            var isEarly = Throttle(_scheduled, now) > now;
+            Charge(_scheduled, cost, now);
+            return isEarly;
+        }
     }
 
-    /// <summary>Returns true if another active client could be served now.</summary>
-    private bool HasCompetitor(ClientId client, Instant now)
+    /// <summary>Lists the clients that have lately waited longest.</summary>
+    public ThrottleDocument[] Describe()
     {
-        foreach (var (other, until) in _active)
+        var now = clock.Now;
+        lock (_gate)
+            return [.. _accounts.Values.Select(account => account.Describe(now)).OfType<ThrottleDocument>().OrderByDescending(static throttle => throttle.Seconds).Take(MaxTracked)];
+    }
+
+    private void Charge(ClientAccount account, in ClientCost cost, Instant now)
+    {
+        if (FindBusy(account, now) is { } rival)
         {
-            if (other != client && until >= now && !(_shares.GetValueOrDefault(other)?.ThrottledUntil > now))
-                return true;
+            var total = (cost.Time + cost.Surcharge) * Weigh(account, rival, cost.Time, now);
+            account.Work.Charge(now.Plus(_virtualLead), cost.Time, Fraction, total - cost.Time);
+            var least = IsBusy(account, now)
+                ? Instant.Min(account.Work.ThrottledUntil, rival.Work.ThrottledUntil)
+                : rival.Work.ThrottledUntil;
+            _virtualLead = TimeSpans.Max(_virtualLead, least.Since(now) + (TimeLimits.RequestBurst / Fraction));
         }
 
-        return false;
+        if (FindCaller(account, now, cost.Time) is not { } caller)
+            return;
+        if (cost.IsOfMessage)
+            account.Messages.Charge(now, cost.Time, Fraction, cost.Surcharge);
+        if (cost.LongCalls > TimeSpan.Zero)
+            account.LongCalls.Charge(now, cost.LongCalls, Fraction, cost.LongCalls * (Weigh(account, caller, cost.Time, now) - 1));
     }
 
-    private void MarkActive(ClientId client, Instant now, TimeSpan cost)
+    private Instant Throttle(ClientAccount account, Instant now)
     {
-        var ownUntil = now;
-        var latest = now.Plus(TimeLimits.ClientActivity);
-        for (var i = _active.Count - 1; i >= 0; i--)
+        var until = account.BlockedUntil;
+        var paidAt = account.Work.ThrottledUntil.Plus(-_virtualLead);
+        if (paidAt > now && FindBusy(account, now) is { } rival && rival.Work.ThrottledUntil < account.Work.ThrottledUntil)
         {
-            var (other, until) = _active[i];
-            if (other == client)
-                ownUntil = Instant.Max(now, until);
-
-            // Other clients could not be served during this work, so its duration does not count as their idle time.
-            // A client that seems idle stays in the list, because it may be waiting for work that is not charged yet.
-            until = Instant.Min(until.Plus(cost), latest);
-            if (other == client)
-                _active.RemoveAt(i);
-            else if (until >= now)
-                _active[i] = (other, until);
+            var rivalLeavesAt = Instant.Min(rival.Demand.BusyUntil.Plus(_stalled), now.Plus(Recheck));
+            until = Instant.Max(until, Instant.Min(paidAt, rivalLeavesAt));
         }
 
-        if (_active.Count == MaxActive)
-            _active.RemoveAt(Math.Max(0, IndexOfIdle(now)));
-        _active.Add((client, Instant.Min(ownUntil.Plus(ActivityPerCharge), latest)));
+        if (until <= now)
+            return default;
+        if (IsBusy(account, now))
+            account.Demand.See(until.Plus(-_stalled)); // its messages are not read meanwhile
+        account.OnThrottled(now, until);
+        return until;
     }
 
-    private int IndexOfIdle(Instant now)
+    /// <summary>
+    /// Returns how many times a turn counts. Towards other organisations, the keys of one organisation that take large
+    /// turns have one share together.
+    /// </summary>
+    private int Weigh(ClientAccount account, ClientAccount rival, TimeSpan turn, Instant now) =>
+        account == _scheduled ? ScheduledWeight
+        : turn < TimeLimits.ThinkTime || rival.Organisation == account.Organisation ? 1
+        : CountHeavy(account, now);
+
+    private int CountHeavy(ClientAccount account, Instant now)
     {
-        var index = 0;
-        while (index < _active.Count && _active[index].Until >= now)
-            index++;
-        return index < _active.Count ? index : -1;
+        _heavy.RemoveAll(other => other == account || other.HeavyUntil < now);
+        _heavy.Add(account);
+        account.HeavyUntil = now.Plus(2 * TimeLimits.ClientThrottle);
+        return _heavy.Count(other => other.Organisation == account.Organisation);
     }
 
-    private TimeShare ShareOf(ClientId client, Instant now)
+    private bool IsBusy(ClientAccount account, Instant now) =>
+        account.Demand.BusyUntil > now.Plus(-_stalled) && account.BlockedUntil <= now;
+
+    /// <summary>Finds the busy client that owes least.</summary>
+    private ClientAccount? FindBusy(ClientAccount except, Instant now)
     {
-        if (_shares.TryGetValue(client, out var share))
-            return share;
-        if (_shares.Count >= _pruneAt)
+        ClientAccount? least = null;
+        foreach (var other in _busy)
         {
-            // Forget the clients that are not throttled. Few clients remain, because a client is throttled only after
-            // it has used at least TimeLimits.RequestBurst of the replica's time.
-            foreach (var (known, used) in _shares)
-            {
-                if (used.ThrottledUntil <= now)
-                    _shares.Remove(known);
-            }
-
-            _pruneAt = _shares.Count + MinPruned;
+            if (other != except && IsBusy(other, now) && !(least?.Work.ThrottledUntil <= other.Work.ThrottledUntil))
+                least = other;
         }
 
-        return _shares[client] = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
+        return least;
+    }
+
+    /// <summary>Finds an active caller that could be served now, of another organisation if possible.</summary>
+    /// <param name="work">The duration of the work that has just ended, for which that caller may have been waiting.</param>
+    private ClientAccount? FindCaller(ClientAccount except, Instant now, TimeSpan work)
+    {
+        var since = now.Plus(-_stalled - work - TimeLimits.ClientActivity);
+        ClientAccount? found = null;
+        foreach (var other in _callers)
+        {
+            if (other == except || other.Demand.SeenAt < since || other.BlockedUntil > now)
+                continue;
+            if (other.Organisation != except.Organisation)
+                return other;
+            found = other;
+        }
+
+        return found;
+    }
+
+    private void TrackBusy(ClientAccount account, Instant now)
+    {
+        _busy.Add(account);
+        if (_busy.Count <= MaxTracked)
+            return;
+        var dropped = account;
+        foreach (var other in _busy)
+            dropped = RankOf(other) > RankOf(dropped) ? other : dropped;
+        _busy.Remove(dropped);
+
+        Instant RankOf(ClientAccount other) => IsBusy(other, now) ? other.Work.ThrottledUntil : Instant.Never;
+    }
+
+    private ClientAccount AccountOf(ClientId client)
+    {
+        if (_accounts.TryGetValue(client, out var account))
+            return account;
+        if (_accounts.Count >= _pruneAt)
+            Prune(clock.Now);
+        return _accounts[client] = new(client, organisationOf?.Invoke(client) ?? client);
+    }
+
+    /// <summary>Few accounts remain, because a debt takes at least <see cref="TimeLimits.RequestBurst"/> of the time.</summary>
+    private void Prune(Instant now)
+    {
+        foreach (var (client, account) in _accounts)
+        {
+            var owes = account.BlockedUntil > now || account.Work.ThrottledUntil > now.Plus(_virtualLead);
+            if (!owes && !_busy.Contains(account) && !_callers.Contains(account))
+                _accounts.Remove(client);
+        }
+
+        _pruneAt = _accounts.Count + MinPruned;
     }
 }

@@ -2,27 +2,67 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Measures how long each request of a <see cref="ServiceJob"/> takes. Thread-safe.</summary>
-/// <param name="limit">The job is overdue this long after its first request has begun; null for never.</param>
-internal sealed class JobStopwatch(TimeProvider time, TimeSpan? limit = null) : ICallMonitor
-{
-    private readonly Lock _gate = new();
-    private Dictionary<RequestId, TimeSpan> _times = [];
-    private RequestId? _running;
-    private long _began;
-    private long? _firstBegan; // only for the job's own thread
+/// <summary>How long a request or a read has run in a job.</summary>
+/// <param name="LongCalls">The part that single calls of at least <see cref="TimeLimits.LongCall"/> took.</param>
+internal readonly record struct TurnTime(TimeSpan Total, TimeSpan LongCalls);
 
-    public bool IsOverdue => limit is not null && _firstBegan is { } began && time.GetElapsedTime(began) >= limit;
+/// <summary>
+/// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
+/// <see cref="Stop"/>.
+/// </summary>
+/// <param name="turn">How long a trial, or one read, may go on beginning calls.</param>
+internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn) : ICallMonitor
+{
+    /// <summary>A smaller read is probably a caller's own bundle, which is of use only as a whole.</summary>
+    private const int MinReadCalls = 4;
+
+    private readonly Lock _gate = new(); // guards the next four fields, which the job's thread may read without it
+    private Dictionary<RequestId, TurnTime> _times = [];
+    private RequestId? _running;
+    private TurnTime _finished; // of the running request's earlier calls
+    private long _callBegan;
+
+    private long? _jobBegan;
+    private int _calls;
+    private (ClientId, string?)? _firstCaller;
+    private bool _hasSeveralCallers;
+
+    public bool IsOverdue =>
+        _jobBegan is { } began && time.GetElapsedTime(began) >= (isRead ? TimeLimits.ReadSlice : turn);
+
+    /// <remarks>
+    /// A request of several users ends after a long call, which shows their client whose call it was. A read ends only
+    /// after a power of two of its calls, so that replicas of similar speed give equal answers.
+    /// </remarks>
+    public bool IsTurnOver =>
+        (_hasSeveralCallers && CallTime >= TimeLimits.LongCall)
+        || (isRead && _calls >= MinReadCalls && int.IsPow2(_calls) && _finished.Total + CallTime >= turn);
+
+    private TimeSpan CallTime => time.GetElapsedTime(_callBegan);
 
     public void OnRequest(RequestId request)
     {
-        _firstBegan ??= time.GetTimestamp();
+        _jobBegan ??= time.GetTimestamp();
+        (_calls, _firstCaller, _hasSeveralCallers) = (0, null, false);
         lock (_gate)
             SwitchTo(request);
     }
 
+    public void OnOperation(int position)
+    {
+        _calls++;
+        lock (_gate)
+            EndCall();
+    }
+
+    public void OnCall(in CallName call)
+    {
+        _firstCaller ??= (call.Client, call.User);
+        _hasSeveralCallers |= _firstCaller != (call.Client, call.User);
+    }
+
     /// <summary>Returns the times so far. An abandoned job that is still running cannot change them.</summary>
-    public Dictionary<RequestId, TimeSpan> Stop()
+    public Dictionary<RequestId, TurnTime> Stop()
     {
         lock (_gate)
         {
@@ -32,11 +72,19 @@ internal sealed class JobStopwatch(TimeProvider time, TimeSpan? limit = null) : 
         }
     }
 
-    private void SwitchTo(RequestId? next)
+    private void EndCall()
     {
         var now = time.GetTimestamp();
+        var took = time.GetElapsedTime(_callBegan, now);
+        _finished = new(_finished.Total + took, _finished.LongCalls + (took >= TimeLimits.LongCall ? took : default));
+        _callBegan = now;
+    }
+
+    private void SwitchTo(RequestId? next)
+    {
+        EndCall();
         if (_running is { } request)
-            _times[request] = _times.GetValueOrDefault(request) + time.GetElapsedTime(_began, now);
-        (_running, _began) = (next, now);
+            _times[request] = _finished;
+        (_running, _finished) = (next, default);
     }
 }

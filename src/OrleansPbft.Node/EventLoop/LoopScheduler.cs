@@ -40,8 +40,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </summary>
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>Scheduled work is free once no caller was served for this long, not counting that work itself.</summary>
-    private static readonly TimeSpan IdleAfter = TimeLimits.ClientActivity;
+    /// <summary>A longer step keeps the messages of a busy client waiting for so long that it could seem light.</summary>
+    private static readonly TimeSpan MaxUnnoticedStep = TimeLimits.ThinkTime / 2;
 
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
@@ -54,10 +54,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private int _batches;
 
     private EndedServiceJob? _endedServiceJob; // set by any thread
-    private Dictionary<RequestId, TimeSpan> _trialTimes = []; // of the last trial, and not charged yet
+    private Dictionary<RequestId, TurnTime> _trialTimes = []; // of the last trial, and not charged yet
     private Workload _current;
     private long _switchedAt;
-    private Instant _idleAt;
+    private Instant _shortTurnsUntil;
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
 
@@ -121,11 +121,12 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     {
         SwitchTo(default);
         NoteCost(payer, _uncharged);
-        if (bill.HasAnsweredRead)
-            OnCallerServed();
         if (!bill.IsFree)
         {
-            shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
+            if (bill.HasAnsweredRead)
+                ChargeRead(payer.Client, TurnOnLoop(_uncharged), bill.Bytes);
+            else
+                shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
                 _causes.Add((payer, bill.Effects)); // sending the effects is charged in EndIteration
         }
@@ -170,6 +171,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var elapsed = _time.GetElapsedTime(_switchedAt, now);
         (_current, _switchedAt) = (workload, now);
         _spent[(int)previous.Kind] += elapsed;
+        if (elapsed > MaxUnnoticedStep)
+            shares.Clients.OnStalled(elapsed - MaxUnnoticedStep);
         if (previous.Kind == WorkloadKind.Message)
             _uncharged += elapsed;
         if (previous.Request is { } request)
@@ -190,7 +193,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public void Start(ServiceJob job)
     {
-        var stopwatch = new JobStopwatch(_time, job is ReadJob ? TimeLimits.ReadSlice : null);
+        var turn = context.Clock.Now < _shortTurnsUntil ? TimeLimits.Turn : TimeLimits.TrialSlice;
+        var stopwatch = new JobStopwatch(_time, isRead: job is ReadJob, turn);
         if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);
@@ -244,6 +248,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private void Collect(EndedServiceJob ended)
     {
         ended.Job.IsDone = true;
+        ShortenTurnsIfNeeded(ended.Times);
         if (ended.Job is not ReadJob job)
         {
             _trialTimes = ended.Times;
@@ -252,13 +257,34 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
         foreach (var (read, results, _) in job.Answers)
         {
-            var payer = Account.Of(read.Client);
-            var took = ended.Times.GetValueOrDefault(ReadJob.IdOf(read));
-            shares.Charge(payer, took + TimeShares.CostOfBytes(results?.Length ?? 0));
-            _causes.Add((payer, Effects: 1)); // the answer
+            ChargeRead(read.Client, ended.Times.GetValueOrDefault(ReadJob.IdOf(read)), results?.Length ?? 0);
+            _causes.Add((Account.Of(read.Client), Effects: 1)); // the answer
         }
+    }
 
-        OnCallerServed();
+    /// <summary>A request that is cut short must be sent again. So turns are long until that has delayed a caller.</summary>
+    private void ShortenTurnsIfNeeded(Dictionary<RequestId, TurnTime> times)
+    {
+        var total = TimeSpan.Zero;
+        foreach (var (request, took) in times)
+        {
+            total += took.Total;
+            if (total >= TimeLimits.Turn && shares.Clients.HasOtherCaller(request.Client))
+                _shortTurnsUntil = context.Clock.Now.Plus(TimeLimits.ClientThrottle);
+        }
+    }
+
+    /// <summary>A clock cannot cut short a request of a built-in service, so a long request counts as one long call.</summary>
+    private static TurnTime TurnOnLoop(TimeSpan took) => new(took, took >= TimeLimits.Turn ? took : TimeSpan.Zero);
+
+    /// <remarks>
+    /// Long reads count twice. All replicas execute an ordered request at the same time, but with reads a client can
+    /// block one replica after another, and each time delay the whole cluster.
+    /// </remarks>
+    private void ChargeRead(ClientId client, TurnTime took, long bytes)
+    {
+        var excess = TimeSpans.Max(TimeSpan.Zero, took.Total - TimeLimits.ThinkTime);
+        shares.Clients.Charge(client, new(took.Total, excess + TimeShares.CostOfBytes(bytes), took.LongCalls));
     }
 
     /// <summary>Charges for a request's execution, and for its trial.</summary>
@@ -267,32 +293,16 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var client = request.Id.Client;
         NoteCost(Account.Of(client), _requestTime);
         _trialTimes.Remove(request.Id, out var trial);
-        var execution = _requestTime + trial;
-        _requestTime = TimeSpan.Zero;
+        var execution = _requestTime + trial.Total;
         _execution += execution;
-        if (kind == WorkloadKind.ScheduledWork)
-            execution = ChargePoll(execution);
-        else
-            OnCallerServed();
+        var cost = new ClientCost(execution, SurchargeFor(execution), trial.LongCalls + TurnOnLoop(_requestTime).LongCalls);
+        _requestTime = TimeSpan.Zero;
+        if (kind == WorkloadKind.ScheduledWork && !shares.Clients.ChargeScheduledWork(cost))
+            cost = default;
         _causes.Add((Account.Of(client), Effects: 1)); // the reply
-        var surcharge = SurchargeFor(execution) + TimeShares.CostOfOrdering(request);
-        if (shares.Clients.Charge(client, execution, surcharge) > TimeSpan.Zero)
+        cost = cost with { Surcharge = cost.Surcharge + TimeShares.CostOfOrdering(request) };
+        if (shares.Clients.Charge(client, cost) > TimeSpan.Zero)
             Overdrawn.Add(client);
-    }
-
-    private void OnCallerServed() => _idleAt = context.Clock.Now.Plus(IdleAfter);
-
-    /// <summary>Charges for scheduled work, and returns the part that the polling client must pay.</summary>
-    /// <remarks>
-    /// The silos that poll count as active clients. If they alone limited scheduled work to its share, an otherwise idle
-    /// cluster would deliver its one-way calls and stream items at a fraction of its speed.
-    /// </remarks>
-    private TimeSpan ChargePoll(TimeSpan execution)
-    {
-        _idleAt = _idleAt.Plus(execution);
-        return context.Clock.Now >= _idleAt
-            ? TimeSpan.Zero
-            : shares.Clients.ChargeScheduledWork(execution, SurchargeFor(execution));
     }
 
     /// <remarks>
@@ -301,7 +311,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// the next checkpoint must hash and write.
     /// </remarks>
     private TimeSpan SurchargeFor(TimeSpan execution) =>
-        (execution * (_overhead / _execution)) + TimeShares.LongPartOf(execution);
+        execution * (_overhead / _execution);
 
     private void NoteCost(in Account account, TimeSpan cost)
     {
@@ -309,5 +319,5 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             _costliest = (account, cost);
     }
 
-    private sealed record EndedServiceJob(ServiceJob Job, Dictionary<RequestId, TimeSpan> Times);
+    private sealed record EndedServiceJob(ServiceJob Job, Dictionary<RequestId, TurnTime> Times);
 }

@@ -31,6 +31,7 @@ internal sealed class ReplicaLoop
     private readonly JournaledEffects.Performer _perform;
     private readonly EffectSender _sender;
     private readonly LoopScheduler _scheduler;
+    private readonly ClientWatcher _clients;
     private readonly ConcurrentQueue<Input> _ofHost = new();
     private readonly List<Input> _inputs = []; // of one envelope
     private readonly List<(IncomingEnvelope Envelope, Account Payer)> _signedRequests = []; // of this iteration, to be verified together
@@ -56,7 +57,8 @@ internal sealed class ReplicaLoop
         _perform = Perform;
         _sender = new(context);
         Leader = new(replica, context);
-        Shares = new(context.Options.Cluster, context.Clock);
+        Shares = new(context.Options.Cluster, context.Clock, replica.OrganisationOf);
+        _clients = new(replica, Shares.Clients);
         Inbox = new(context.Replica, context.Options, context.Verifier.Limits, Shares);
         _scheduler = new(context, Inbox, Shares);
         context.Journal.OnStateSaved = saved => Post(Input.StateSaved(saved));
@@ -442,6 +444,7 @@ internal sealed class ReplicaLoop
         var (output, before) = (_output.Buffer, _output.Buffer.Count);
         var isForwarded = arrival.Input.Kind == InputKind.Request && arrival.Origin != IncomingEnvelope.FromClients;
         _observer.OnStepping(arrival);
+        _clients.OnInput(arrival.Input);
         if (isForwarded)
             _replica.Step(arrival.At, Input.Of(arrival.Input.Request, new(arrival.Origin)), output);
         else
@@ -465,8 +468,7 @@ internal sealed class ReplicaLoop
                 Leader.Add(LeaderInput.Of(effect.LeaderUpdate));
         }
 
-        foreach (var client in _scheduler.Overdrawn)
-            Leader.Add(LeaderInput.Throttle(client, Shares.Clients.ThrottledUntil(client)));
+        _clients.UpdatePauses(Leader, _scheduler.Overdrawn, now);
         return Leader.TakeRound(now, wallTime: new(now.Microseconds + _wallAhead!.Value));
     }
 
@@ -516,6 +518,7 @@ internal sealed class ReplicaLoop
     private void Perform(Instant now, in Effect effect)
     {
         var traceParent = _observer.OnPerforming(now, effect);
+        _clients.OnPerformed(now, effect);
         if (effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: Draft draft })
             Deliver(new(default, _context.Replica.Index, traceParent, draft)); // our own replica needs no envelope
         if (effect.Kind is not (EffectKind.Accuse or EffectKind.Report or EffectKind.Order or EffectKind.InformLeader))

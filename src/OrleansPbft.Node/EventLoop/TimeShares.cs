@@ -41,7 +41,7 @@ internal readonly record struct Account(AccountKind Kind, ReplicaId Peer = defau
 /// A peer has two shares, so that its votes never wait because it is fetching the state. The shares of f peers add up
 /// to a quarter of the time.
 /// </remarks>
-internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
+internal sealed class TimeShares(ClusterSize cluster, HostClock clock, Func<ClientId, ClientId>? organisationOf = null)
 {
     private const double MessageFraction = 0.05;
     private const double RequestFraction = 0.2;
@@ -53,7 +53,6 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     private const double DroppedFraction = 0.01;
 
     private const int MinDroppedBytes = 1024;
-    private const int LongReadSurcharge = 3;
 
     /// <summary>
     /// A byte of an ordered request costs this many times as much as a byte that is only received, because it is also
@@ -61,18 +60,13 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
     /// </summary>
     private const int OrderedByteFactor = 24;
 
-    /// <summary>
-    /// Work beyond this duration is charged extra. Shorter work delays a vote no more than a flush or the network does.
-    /// </summary>
-    private static readonly TimeSpan LongWork = TimeSpan.FromMilliseconds(2);
-
     private readonly TimeShare[] _messages = ForEachPeer(cluster, TimeLimits.MessageBurst);
     private readonly TimeShare[] _requests = ForEachPeer(cluster, TimeLimits.RequestBurst);
     private readonly TimeShare[] _dropped = ForEachPeer(cluster, TimeLimits.RequestBurst); // guarded by the inbox's lock
     private readonly int _faulty = Math.Max(1, cluster.MaxFaulty);
 
     /// <summary>The clients' shares. Any thread may use them, and the client port charges them too.</summary>
-    public ClientShares Clients { get; } = new(clock);
+    public ClientShares Clients { get; } = new(clock, organisationOf);
 
     /// <summary>
     /// Estimates the time that bytes take in TLS and in the kernel, which the loop cannot measure: 4 ns a byte.
@@ -81,9 +75,6 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
 
     /// <summary>Estimates the cost of ordering a request, excluding its execution.</summary>
     public static TimeSpan CostOfOrdering(Request request) => OrderedByteFactor * CostOfBytes(request.Envelope.Length);
-
-    /// <summary>The part of a client's work that is charged extra, because all other clients stand still meanwhile.</summary>
-    public static TimeSpan LongPartOf(TimeSpan cost) => TimeSpans.Max(TimeSpan.Zero, cost - LongWork);
 
     /// <summary>
     /// Charges for receiving a message for which the peer's queue had no room. Call it under the inbox's lock.
@@ -119,10 +110,7 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock)
                 _requests[account.Peer.Index].Charge(clock.Now, cost, RequestFraction / _faulty);
                 break;
             case AccountKind.Client:
-                // Long reads cost extra. All replicas execute an ordered request at the same time, but reads are not
-                // ordered. So a client can use reads to block one replica after another, and each time delay the whole
-                // cluster.
-                Clients.Charge(account.Client, cost, LongReadSurcharge * LongPartOf(cost));
+                Clients.Charge(account.Client, new(cost, IsOfMessage: true));
                 break;
         }
     }

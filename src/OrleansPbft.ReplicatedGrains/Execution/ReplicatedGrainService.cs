@@ -93,6 +93,10 @@ internal sealed class ReplicatedGrainService(
 
     public bool IsPoll(ReadOnlySpan<byte> operation) => WorkScheduler.IsPoll(operation);
 
+    public bool IsBackground(ReadOnlySpan<byte> operation) =>
+        operation.StartsWith("{\"grain\":\"\""u8)
+        && GrainCall.NameIn(operation) is nameof(GrainCall.Remind) or nameof(GrainCall.LatestEvent) or nameof(GrainCall.ReadEvents) or nameof(GrainCall.WaitForEvents) or nameof(GrainCall.ReadChanges) or nameof(GrainCall.ScanValues) or nameof(GrainCall.ReadValue) or nameof(GrainCall.IsWaiting) or nameof(GrainCall.Answer);
+
     public string Describe(ReadOnlySpan<byte> operation) =>
         _applier.LastDiscarded is { } work && IsPoll(operation)
             ? $"scheduled work (last failed: {work})"

@@ -96,7 +96,9 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private TimeSpan _batchDelay;
 
         public bool IsOverdue =>
-            monitor.IsOverdue || (time.GetElapsedTime(_beganAt) >= TimeLimits.TrialSlice && !owner.IsDebugged());
+            (monitor.IsOverdue || time.GetElapsedTime(_beganAt) >= TimeLimits.TrialSlice) && !owner.IsDebugged();
+
+        public bool IsTurnOver => monitor.IsTurnOver && !owner.IsDebugged();
 
         /// <summary>Runs the job. Returns false if the watchdog has left this thread behind.</summary>
         public bool Run()
@@ -127,6 +129,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
 
         public void OnOperation(int position)
         {
+            monitor.OnOperation(position);
             lock (_gate)
             {
                 EndCall();
@@ -136,6 +139,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
 
         public void OnCall(in CallName call)
         {
+            monitor.OnCall(call);
             lock (_gate)
             {
                 if (owner._quarantine.FindRefusal(call, isRead: job is ReadJob) is { } refusal)

@@ -105,6 +105,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
     }
 
+    public bool IsBackground(ReadOnlySpan<byte> operation) => true;
+
     public bool Restore(StateTable state)
     {
         State = state;

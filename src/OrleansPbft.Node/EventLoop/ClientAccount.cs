@@ -1,0 +1,62 @@
+using OrleansPbft.Admin;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>What a piece of a client's work has cost a replica.</summary>
+/// <param name="Time">How long the work took.</param>
+/// <param name="Surcharge">The additional cost that the work causes later, or at other replicas.</param>
+/// <param name="LongCalls">The part of the time that went to long pieces, which the replica could not cut short.</param>
+/// <param name="IsOfMessage">True for the handling of a message, as opposed to the execution of its operations.</param>
+internal readonly record struct ClientCost(TimeSpan Time, TimeSpan Surcharge = default, TimeSpan LongCalls = default, bool IsOfMessage = false);
+
+/// <summary>What <see cref="ClientShares"/> knows of one client. The lock of that class guards the account.</summary>
+internal sealed class ClientAccount(ClientId client, ClientId organisation)
+{
+    /// <summary>Waits with shorter gaps between them are reported as one throttling.</summary>
+    private static readonly TimeSpan ReportedFor = TimeSpan.FromSeconds(10);
+
+    private static readonly TimeSpan MinReported = TimeSpan.FromSeconds(1);
+
+    private Instant _waitEnds = new(long.MinValue / 2);
+    private TimeSpan _waited;
+    private string _reason = "";
+
+    /// <inheritdoc cref="ReplicatedState.OrganisationOf"/>
+    public ClientId Organisation => organisation;
+
+    public ClientDemand Demand { get; } = new();
+
+    /// <summary>All work beside busy clients. Its times are those of the virtual clock.</summary>
+    public TimeShare Work { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
+
+    public TimeShare LongCalls { get; } = new(TimeLimits.LongCallBurst, TimeLimits.ClientThrottle);
+
+    public TimeShare Messages { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
+
+    /// <summary>Until when the client waits even for an idle replica.</summary>
+    public Instant BlockedUntil => Instant.Max(LongCalls.ThrottledUntil, Messages.ThrottledUntil);
+
+    /// <summary>Until when the client counts among the keys of its organisation that take large turns.</summary>
+    public Instant HeavyUntil { get; set; }
+
+    public void OnThrottled(Instant now, Instant until)
+    {
+        if (until <= _waitEnds)
+            return;
+        if (now.Since(_waitEnds) > ReportedFor)
+            _waited = TimeSpan.Zero;
+        _waited += until.Since(Instant.Max(now, _waitEnds));
+        _waitEnds = until;
+        _reason =
+            LongCalls.ThrottledUntil > now ? ThrottleDocument.LongCalls
+            : Messages.ThrottledUntil > now ? ThrottleDocument.Flood
+            : ThrottleDocument.Share;
+    }
+
+    /// <summary>Returns null unless the client has lately been throttled for long enough to matter.</summary>
+    public ThrottleDocument? Describe(Instant now) =>
+        _waited < MinReported || now.Since(_waitEnds) > ReportedFor
+            ? null
+            : new() { Client = client.ToString(), Reason = _reason, Seconds = _waited.TotalSeconds };
+}

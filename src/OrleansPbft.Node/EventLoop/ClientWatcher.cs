@@ -1,0 +1,73 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Node;
+
+/// <summary>
+/// Tells the <see cref="ClientShares"/> which callers wait at a replica, and tells the leader which clients are throttled.
+/// Only for the loop's thread.
+/// </summary>
+internal sealed class ClientWatcher(Replica replica, ClientShares shares)
+{
+    private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
+    private readonly List<ClientId> _checked = [];
+
+    /// <summary>A backup first sees most requests in the primary's batches.</summary>
+    public void OnInput(in Input input)
+    {
+        switch (input.Kind)
+        {
+            case InputKind.Request:
+                OnAsked(input.Request.Id, input.Request.Operations.AsSpan(), isRead: false);
+                break;
+            case InputKind.Read when input.Read.WaitedFor is null:
+                OnAsked(ReadJob.IdOf(input.Read), input.Read.Operations.AsSpan(), isRead: true);
+                break;
+            case InputKind.Draft:
+                OnProposed(input.Draft.Sequence, input.Draft.Batch);
+                break;
+            case InputKind.PrePrepare when !input.PrePrepare.IsUnauthenticated:
+                OnProposed(input.PrePrepare.Sequence, input.PrePrepare.Batch);
+                break;
+        }
+    }
+
+    public void OnPerformed(Instant now, in Effect effect)
+    {
+        if (effect.Kind == EffectKind.Reply && effect.ReplyMessage.Status != ReplyStatus.NotPrimary)
+            shares.OnAnswered(effect.ReplyMessage.Request, now);
+        else if (effect.Kind == EffectKind.AnswerRead)
+            shares.OnAnswered(new(effect.ReadReplyMessage.Client, default, effect.ReadReplyMessage.Number), now);
+    }
+
+    /// <summary>Begins, renews and shortens the pauses of clients, before the leader's round at the same time.</summary>
+    /// <param name="overdrawn">The throttled clients of whose pauses the leader may not know.</param>
+    public void UpdatePauses(LeaderSupervisor leader, HashSet<ClientId> overdrawn, Instant now)
+    {
+        foreach (var client in overdrawn)
+            _paused[client] = default;
+        _checked.Clear();
+        _checked.AddRange(_paused.Keys);
+        foreach (var client in _checked)
+        {
+            var (known, until) = (_paused[client], shares.ThrottledUntil(client));
+            if (known > now ? until < known : until > now)
+                leader.Add(LeaderInput.Throttle(client, _paused[client] = until));
+            if (until <= now)
+                _paused.Remove(client);
+        }
+    }
+
+    private void OnProposed(SequenceNumber sequence, Batch batch)
+    {
+        if (sequence <= replica.LastExecuted)
+            return;
+        foreach (var request in batch.Requests)
+            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false);
+    }
+
+    private void OnAsked(RequestId id, ReadOnlySpan<ReadOnlyMemory<byte>> operations, bool isRead)
+    {
+        if (operations is [var first, ..] && !replica.IsBackground(first))
+            shares.OnAsked(id, isRead);
+    }
+}
