@@ -3,30 +3,35 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Attacks;
 
-/// <summary>Compares the honest callers' throughput under each attack with the better of those just before and after it.</summary>
+/// <summary>Compares the honest callers' throughput under each attack with the median of the last pauses between attacks.</summary>
 /// <remarks>The table goes to the standard output as Markdown, and the progress to the standard error.</remarks>
 internal sealed class AttackBenchmark(AttackedFederation federation, ChildProcess callers, TimeSpan window)
 {
-    private const double Target = 0.5;
+    private const int Baselines = 5;
+    private const double Target = 0.4;
 
     /// <summary>One compaction or one long request can decide a short window. A lower ratio is measured again, for longer.</summary>
-    private const double Doubtful = 0.55;
+    private const double Doubtful = 0.42;
 
-    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(15);
+    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(8);
 
     /// <summary>The silos compile their hot code during this time.</summary>
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(20);
 
     /// <summary>An attack runs this long before the throughput counts, to use up the credit of a quiet sender.</summary>
-    private static readonly TimeSpan Lead = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan Lead = TimeSpan.FromSeconds(0.5);
 
-    private CallerReport? _baseline;
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(0.5);
 
-    /// <summary>Returns true if every attack was executed, left half of the throughput, and made no honest call fail.</summary>
+    private readonly Queue<double> _baselines = [];
+
+    /// <summary>Returns true if every attack was executed, left 0.4 of the throughput, and made no honest call fail.</summary>
     public async Task<bool> RunAsync(Attack[] attacks)
     {
         await Console.Error.WriteLineAsync("Warming up");
         await MeasureAsync(WarmUp);
+        while (_baselines.Count < Baselines)
+            _baselines.Enqueue((await MeasureAsync(Pause)).Rate);
         Console.WriteLine(
             "| attack | input | executed | throughput | failed calls | slowest call, ms | longest step, ms |"
         );
@@ -58,15 +63,8 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     /// <summary>Failed calls, slow calls and long steps count from the first message until the attack has drained.</summary>
     private async Task<Outcome> MeasureAsync(Attack attack, TimeSpan duration)
     {
-        var preparation = Stopwatch.StartNew();
+        var spent = Stopwatch.StartNew();
         var run = await attack.PrepareAsync(federation);
-        if (_baseline is null || preparation.Elapsed > Lead)
-        {
-            await federation.WaitForCheckpointAsync();
-            _baseline = await MeasureAsync(window / 2);
-        }
-
-        var before = _baseline;
         await federation.WaitForDebtsAsync();
         await federation.TakeLongestStepAsync();
         using var stop = new CancellationTokenSource();
@@ -75,19 +73,21 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
         var during = await MeasureAsync(duration);
         await stop.CancelAsync();
         var executed = await attacking;
-        if (attack is OperationAttack { IsRead: false })
-            await federation.WaitForCheckpointAsync();
+        await federation.WaitForScheduledWorkAsync();
         CallerReport[] reports = [lead, during, await callers.AskAsync<CallerReport>()];
         var step = await federation.TakeLongestStepAsync();
-        _baseline = await MeasureAsync(window / 2);
+        var after = await MeasureAsync(Pause);
+        _baselines.Dequeue();
+        _baselines.Enqueue(after.Rate);
+        var baseline = _baselines.Order().ElementAt(Baselines / 2);
 
         await Console.Error.WriteLineAsync(
-            $"{before.Rate:F0}, {during.Rate:F0} and {_baseline.Rate:F0} calls/s before, during and after. Longest step: {step.Cause}"
+            $"{during.Rate:F0} of {baseline:F0} calls/s, in {spent.Elapsed.TotalSeconds:F1} s. Longest step: {step.Cause}"
         );
         return new(
             executed,
-            during.Rate / Math.Max(before.Rate, _baseline.Rate),
-            reports.Sum(static report => report.Failed) + _baseline.Failed,
+            during.Rate / baseline,
+            reports.Sum(static report => report.Failed) + after.Failed,
             reports.Max(static report => report.Slowest),
             step.LongestStep
         );

@@ -33,6 +33,12 @@ internal sealed record OperationAttack(
     /// <summary>How many requests are unanswered at any time.</summary>
     public int InFlight { get; init; } = 2;
 
+    /// <summary>How many keys of one organisation attack together.</summary>
+    public int Keys { get; init; } = 1;
+
+    /// <summary>True to send each read to one replica only, and the next read to the next replica.</summary>
+    public bool IsStaggered { get; init; }
+
     /// <summary>Only operations with this status count as executed.</summary>
     public ExecutionStatus Expected { get; init; } = ExecutionStatus.Done;
 
@@ -53,11 +59,13 @@ internal sealed record OperationAttack(
     public override async Task<AttackRun> PrepareAsync(AttackedFederation federation)
     {
         var operations = await Prepare(federation);
-        var key = IsByFounder ? federation.FounderKey : federation.AttackerKey;
-        return async stop =>
+        var keys = Keys > 1 ? await federation.AllowKeysAsync(Keys) : [IsByFounder ? federation.FounderKey : federation.AttackerKey];
+        return async stop => (await Task.WhenAll(keys.Select(key => RunAsync(key, stop)))).Sum();
+
+        async Task<long> RunAsync(KeyPair key, CancellationToken stop)
         {
             await using var connection = federation.Target.Connect(federation.Cluster, key);
             return await new FaultyClient(connection, key, this, operations).RunAsync(stop);
-        };
+        }
     }
 }

@@ -10,11 +10,16 @@ internal sealed record PeerAttack(string Name, string Input, Func<FaultyPeer, Ac
     /// <summary>What <see cref="ProbedSilo.Count"/> counts as executed. By default the kind of message in the name.</summary>
     public string Evidence { get; init; } = Name.Split('/')[1];
 
-    /// <summary>About four terms, because the attacker also delays its own proposals while it is the primary.</summary>
-    public override TimeSpan MinWindow => TimeSpan.FromSeconds(17);
+    /// <summary>True to include the attacker's own term, in which its proposals wait behind its flood.</summary>
+    public bool IsAlsoPrimary { get; init; }
 
-    public override Task<AttackRun> PrepareAsync(AttackedFederation federation) =>
-        Task.FromResult<AttackRun>(stop => RunAsync(federation, stop));
+    public override TimeSpan MinWindow => TimeSpan.FromSeconds(IsAlsoPrimary ? 17 : 0); // about four terms
+
+    public override async Task<AttackRun> PrepareAsync(AttackedFederation federation)
+    {
+        await federation.RotateToFirstAsync();
+        return stop => RunAsync(federation, stop);
+    }
 
     private async Task<long> RunAsync(AttackedFederation federation, CancellationToken stop)
     {

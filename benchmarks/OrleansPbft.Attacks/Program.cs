@@ -22,12 +22,12 @@ var folder = new Option<string>("--folder")
 var seconds = new Option<int>("--seconds")
 {
     Description = "How long each attack is measured at least.",
-    DefaultValueFactory = _ => 3,
+    DefaultValueFactory = _ => 2,
 };
 var callers = new Option<int>("--callers")
 {
-    Description = "The number of honest callers.",
-    DefaultValueFactory = _ => 16,
+    Description = "The number of honest callers, which share one key and never pause.",
+    DefaultValueFactory = _ => 64,
 };
 var port = new Option<int>("--port")
 {

@@ -8,8 +8,8 @@ internal static class KeyValueAttacks
 {
     public const string Service = nameof(KeyValueStore);
 
-    private const int Entries = 1_000_000;
-    private const int LargeEntries = 1024;
+    private const int Entries = 200_000;
+    private const int LargeEntries = 512;
     private const int RowsPerPattern = 64_000;
 
     private static readonly byte[] LargeValue = new byte[KeyValueStore.MaxValueBytes];
@@ -39,7 +39,7 @@ internal static class KeyValueAttacks
             Range("large/", LargeKey(Random.Shared.Next(LargeEntries)), limit: 1)
         ),
         .. new OperationAttack($"{Service}/Get", "random keys", static _ => Get(RandomKey())).OrderedAndRead(),
-        new($"{Service}/Get/single", "one at a time, so that the others must keep to their share", static _ =>
+        new($"{Service}/Get/single", "one at a time, so that the others must yield", static _ =>
             Get(RandomKey())
         )
         {

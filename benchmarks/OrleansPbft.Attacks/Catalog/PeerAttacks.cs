@@ -19,12 +19,12 @@ internal static class PeerAttacks
                     .Envelope
             )
         ),
-        new("Message/PrePrepare", "512 requests whose signatures are wrong, and so never cached", static peer =>
+        new("Message/PrePrepare", "512 requests whose signatures are wrong, and so never cached, also as the primary", static peer =>
             Repeat(
                 peer,
                 peer.Signer.Sign(new PrePrepare(new(peer.Id.Index), peer.LastExecuted, FullBatch(peer), peer.Id))
             )
-        ),
+        ) { IsAlsoPrimary = true },
         new("Message/Draft", "512 valid requests, again and again", static peer =>
             Repeat(
                 peer,
@@ -176,7 +176,7 @@ internal static class PeerAttacks
     /// <summary>The donor reads two whole ranges. The offset keeps the first out of the answer, which leaves room for the second.</summary>
     private static FetchChunks FetchRanges(FaultyPeer peer)
     {
-        var first = Random.Shared.Next(32);
+        var first = Random.Shared.Next(16);
         return new(peer.Stable, [ChunkId.Range(first), ChunkId.Range(first + 1)], peer.Id) { Offset = int.MaxValue };
     }
 

@@ -76,12 +76,28 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
             await silo.WaitUntilAsync<bool>(static isReady => isReady, nameof(ProbedSilo.IsReady));
     }
 
-    /// <summary>Waits until scheduled work has run and the changes are hashed, which would lower the next baseline.</summary>
-    public async Task WaitForCheckpointAsync()
+    /// <summary>Waits until scheduled work has run, which would lower the next baseline.</summary>
+    public Task WaitForScheduledWorkAsync() =>
+        _silos[0].WaitUntilAsync<bool>(static hasWork => !hasWork, nameof(ProbedSilo.HasScheduledWork));
+
+    /// <summary>Makes replica 0 the primary, so that the faulty replica stays a backup for the next two terms.</summary>
+    public Task RotateToFirstAsync() =>
+        Task.WhenAll(_silos.Select(static silo => silo.WaitUntilAsync<bool>(static isFirst => isFirst, nameof(ProbedSilo.ResignUnlessFirst))));
+
+    /// <summary>Has the faulty member allow new keys, which then belong to its organisation.</summary>
+    public async Task<KeyPair[]> AllowKeysAsync(int count)
     {
-        await _silos[0].WaitUntilAsync<bool>(static hasWork => !hasWork, nameof(ProbedSilo.HasScheduledWork));
-        var executed = await _silos[0].AskAsync<long>(nameof(ReplicaGauges.LastExecuted));
-        await _silos[0].WaitUntilAsync<long>(stable => stable >= executed, nameof(ReplicaGauges.StableCheckpoint));
+        using var member = KeyFile.Load(PathOf($"cluster/{FaultyMember}/{ConfigFolder.ClientKey}"));
+        await using var connection = Target.Connect(Cluster, member);
+        await using var client = connection.CreateClient(member, new());
+        KeyPair[] keys = [.. Enumerable.Range(0, count).Select(static _ => KeyPair.Create())];
+        foreach (var key in keys)
+        {
+            var allow = new AllowClient($"{key.ClientId}", $"{key.ClientId}", $"{KeyConsent.Create(key, FaultyMember)}");
+            PbftOperationException.ThrowUnlessDone((await client.For(IClientList.ServiceName).SubmitAsync([allow.Encode()])).Results[0]);
+        }
+
+        return keys;
     }
 
     /// <summary>Waits until the attacking clients have no debts, which would weaken the next attack.</summary>

@@ -57,7 +57,7 @@ internal sealed class ChildProcess : IDisposable
     /// <summary>Repeats a command until its answer meets a condition.</summary>
     public async Task WaitUntilAsync<T>(Predicate<T> condition, params string[] command)
     {
-        for (var waiting = Stopwatch.StartNew(); !condition(await AskAsync<T>(command)); await Task.Delay(100))
+        for (var waiting = Stopwatch.StartNew(); !condition(await AskAsync<T>(command)); await Task.Delay(50))
         {
             if (waiting.Elapsed > TimeSpan.FromMinutes(3))
                 throw new TimeoutException(

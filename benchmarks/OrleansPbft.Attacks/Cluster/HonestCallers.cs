@@ -9,7 +9,7 @@ namespace OrleansPbft.Attacks;
 /// <param name="Failed">Calls that have timed out, or failed for another reason.</param>
 internal sealed record CallerReport(double Rate, int Failed, TimeSpan Slowest);
 
-/// <summary>An application with one key and default options. Each caller writes, reads and calls a grain, in turns.</summary>
+/// <summary>A busy application with one key and default options. Each caller writes, reads and calls a grain, in turns.</summary>
 internal sealed class HonestCallers(PbftClient client)
 {
     public const string KeyName = "honest.pem";

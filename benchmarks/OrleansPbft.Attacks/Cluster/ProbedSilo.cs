@@ -54,6 +54,7 @@ internal sealed class ProbedSilo(
                 [nameof(HasScheduledWork)] => HasScheduledWork(),
                 [nameof(Count), var what] => Count(what),
                 [nameof(SetAttack), .. var name] => SetAttack(name.SingleOrDefault()),
+                [nameof(ResignUnlessFirst)] => ResignUnlessFirst(),
                 [nameof(DropBacklog)] => DropBacklog(),
                 _ => throw new ArgumentException($"There is no command {command[0]}."),
             }
@@ -72,7 +73,16 @@ internal sealed class ProbedSilo(
             : epochs.Cluster.Info.Epoch > 0 && Host is { Gauges.Pending: < 100, Health.IsReady: true };
 
     public bool IsThrottled(string client) =>
-        ClientId.TryParse(client, out var id) && Host!.Loop.Shares.Clients.DelayOf(id) > TimeSpan.Zero;
+        ClientId.TryParse(client, out var id) && Host!.Loop.Shares.Clients.ThrottledUntil(id) != default;
+
+    /// <summary>Moves the rotation on towards replica 0. Returns true if that replica is the primary.</summary>
+    public bool ResignUnlessFirst()
+    {
+        var primary = Host!.Gauges.View % AttackedFederation.Replicas;
+        if (primary != 0 && primary == Host.Id.Index)
+            Host.Resign();
+        return primary == 0;
+    }
 
     public bool HasScheduledWork() => reminders.Next.Due != Instant.Never;
 

@@ -215,6 +215,24 @@ internal sealed record GrainCall(
         }
     }
 
+    /// <summary>
+    /// Hashes the user of a call from <see cref="Encode"/>, or the signer of a token, without decoding the rest. Null if
+    /// there is none. The hash has a random seed, so that no user can choose to collide with another.
+    /// </summary>
+    public static int? HashUser(ReadOnlySpan<byte> operation)
+    {
+        if (operation is [>= 0x80, ..])
+            operation = operation[1..]; // skips the byte that addresses the service
+        if (SignedCall.IsToken(operation))
+            return SignedCall.PeekSigner(operation) is { } signer ? signer.ToString().GetHashCode(StringComparison.Ordinal) : null;
+        var start = operation.EndsWith("]}}"u8) ? operation.LastIndexOf(",\"user\":{"u8) : -1;
+        if (start < 0)
+            return null;
+        HashCode hash = default;
+        hash.AddBytes(operation[start..]);
+        return hash.ToHashCode();
+    }
+
     /// <summary>True if an encoded call has an <see cref="Id"/>. False for malformed JSON, which replicas refuse.</summary>
     public static bool HasId(ReadOnlyMemory<byte> operation)
     {

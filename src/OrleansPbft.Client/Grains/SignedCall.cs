@@ -99,6 +99,10 @@ internal sealed class SignedCall
         );
     }
 
+    /// <summary>Returns whose key a token's header has, without any verification. Null if the header is malformed.</summary>
+    public static ClientId? PeekSigner(ReadOnlySpan<byte> token) =>
+        token.IndexOf((byte)'.') is > 0 and var end ? TryReadKey(token[..end])?.ClientId : null;
+
     /// <summary>Returns null unless an operation is a well-formed token.</summary>
     public static SignedCall? TryParse(ReadOnlySpan<byte> operation)
     {
@@ -121,12 +125,15 @@ internal sealed class SignedCall
             );
     }
 
-    private static PublicKey ReadKey(ReadOnlySpan<byte> header) =>
+    private static PublicKey? TryReadKey(ReadOnlySpan<byte> header) =>
         TryRead<Header>(header) is { Alg: "ES256", Typ: TokenType, Jwk: { Kty: "EC", Crv: "P-256" } key }
         && Decode(Encoding.UTF8.GetBytes(key.X)) is { Length: CoordinateBytes } x
         && Decode(Encoding.UTF8.GetBytes(key.Y)) is { Length: CoordinateBytes } y
-            ? new([.. x, .. y])
-            : throw Malformed(
+            ? new PublicKey([.. x, .. y])
+            : null;
+
+    private static PublicKey ReadKey(ReadOnlySpan<byte> header) =>
+        TryReadKey(header) ?? throw Malformed(
                 $"Its header must have exactly the alg ES256, the typ {TokenType}, and a jwk with the kty EC, the crv P-256, x and y."
             );
 

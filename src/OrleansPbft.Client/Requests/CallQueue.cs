@@ -4,16 +4,18 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read (ADR
-/// 0032). The lock of the owning dispatcher guards the queue.
+/// 0032). The users of the key take turns. The lock of the owning dispatcher guards the queue.
 /// </summary>
+/// <param name="timer">Is set for when a paced user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
-internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, Action onResumed)
+internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, DeadlineTimer timer, Action onResumed)
     where TCall : QueuedCall
 {
     /// <summary>How many times a pause yields to other thread-pool work before the queue resumes.</summary>
     private const int MaxYields = 2;
 
-    private readonly LinkedList<QueuedCall> _calls = [];
+    private readonly RoundRobin<int, QueuedCall> _calls = new();
+    private readonly SlowUsers _slowUsers = new();
     private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
 
     public int Count => _calls.Count;
@@ -24,7 +26,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     public bool IsNearlyFull => 2 * Count > _maxShared;
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
-    public bool IsFirstShared => _calls.First?.Value is { } first && MayShare(first);
+    public bool IsFirstShared => Count > 0 && MayShare(_calls.Next.Item);
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
@@ -33,9 +35,29 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
     /// </summary>
     public bool IsPaused { get; private set; }
 
-    public IEnumerable<TCall> Calls => _calls.Cast<TCall>();
+    public IEnumerable<TCall> Calls => _calls.InTurns().Cast<TCall>();
 
-    public void Add(TCall call) => call.Node = _calls.AddLast(call);
+    public void Add(TCall call)
+    {
+        _slowUsers.OnCalled(call);
+        _calls.Add(call.User, call.Node = new(call));
+    }
+
+    /// <summary>Gives the turn to the first user whose calls may leave now. Returns false if there is none.</summary>
+    public bool TryFindTurn(Instant now)
+    {
+        for (var left = _calls.Parties; left > 0; left--)
+        {
+            var user = _calls.Next.Party;
+            var due = _slowUsers.IsIsolated(user, now) ? _slowUsers.NextTurnOf(user) : now;
+            if (due <= now)
+                return true;
+            timer.FireBy(due, now);
+            _calls.EndTurn(user);
+        }
+
+        return false;
+    }
 
     /// <summary>Returns calls to the front of the queue. The calls must certainly not have been executed.</summary>
     public void Requeue(TCall[] calls)
@@ -43,39 +65,43 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
         for (var i = calls.Length - 1; i >= 0; i--)
         {
             if (!calls[i].HasEnded)
-                calls[i].Node = _calls.AddFirst(calls[i]);
+                _calls.Add(calls[i].User, calls[i].Node = new(calls[i]), goesFirst: true);
         }
     }
 
     public void Remove(QueuedCall call)
     {
         if (call.Node is { } node)
-            _calls.Remove(node);
+            _calls.Remove(call.User, node);
         call.Node = null;
     }
 
-    /// <summary>Dequeues the first call, and the later calls that can share its request.</summary>
+    /// <summary>After <see cref="TryFindTurn"/>, dequeues the first call, and the calls that can share its request.</summary>
     /// <param name="isShared">True if the first call is of a kind that can share a request.</param>
-    public TCall[] Take(out bool isShared)
+    public TCall[] Take(Instant now, out bool isShared)
     {
-        isShared = MayShare(_calls.First!.Value);
-        var limit = isShared ? _maxShared : 1;
-        List<TCall> taken = [];
-        var bytes = 0L;
-        for (var node = _calls.First; node is not null && taken.Count < limit; )
+        var first = (TCall)_calls.Next.Item;
+        var isIsolated = _slowUsers.IsIsolated(first.User, now);
+        if (isIsolated)
+            _slowUsers.OnIsolated(first);
+        isShared = MayShare(first);
+        TCall[] taken = isShared && !isIsolated && Count > 1 ? Gather(first, now) : [first];
+        foreach (var call in taken)
         {
-            var call = node.Value;
-            node = node.Next;
-            if (taken.Count > 0 && !MayJoin(call, taken[0]))
-                continue;
-            bytes += call.Operations[0].Length;
-            if (taken.Count > 0 && context().RequestBytes(taken.Count + 1, bytes) > context().Protocol.MaxRequestBytes)
-                break;
+            _calls.EndTurn(call.User);
             Remove(call);
-            taken.Add((TCall)call);
+            call.TakenAt = now;
         }
 
-        return [.. taken];
+        return taken;
+    }
+
+    /// <summary>Notes that the replicas took too long for these calls, so that later requests are smaller.</summary>
+    public void OnTimedOut(TCall[] calls)
+    {
+        _slowUsers.OnEnded(calls, isCut: true, hasFailed: false, context().Now);
+        if (calls.Length > 1)
+            _maxShared = Math.Min(_maxShared, calls.Length / 2);
     }
 
     /// <summary>
@@ -91,9 +117,16 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
                 accept(calls[i], outcome with { Results = [outcome.Results[i]] });
         }
 
+        var ran = calls.Length;
+        while (ran > 1 && outcome.Results[ran - 1].Status == ExecutionStatus.NotExecuted)
+            ran--;
+        var hasFailed = outcome.Results.Any(static result => result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished);
+        _slowUsers.OnEnded(new(calls, 0, ran), isCut: ran < calls.Length, hasFailed, context().Now);
         if (!MayShare(calls[0]))
             return;
         Requeue(calls); // skips the calls that have ended
+        if (_calls.CountOf(calls[ran - 1].User) > 0)
+            _calls.EndTurn(calls[ran - 1].User);
         AdjustSize(calls.Length, outcome);
         if (calls.Length > 1)
             Pause();
@@ -106,6 +139,24 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, A
             return;
         IsPaused = true;
         ResumeAfter(MaxYields);
+    }
+
+    private TCall[] Gather(TCall first, Instant now)
+    {
+        List<TCall> gathered = [];
+        var bytes = 0L;
+        foreach (var call in _calls.InTurns(user => !_slowUsers.IsIsolated(user, now)))
+        {
+            if (!MayJoin(call, first))
+                continue;
+            bytes += call.Operations[0].Length;
+            var fits = gathered.Count < _maxShared && context().RequestBytes(gathered.Count + 1, bytes) <= context().Protocol.MaxRequestBytes;
+            if (call != first && !fits)
+                break;
+            gathered.Add((TCall)call);
+        }
+
+        return [.. gathered];
     }
 
     /// <summary>

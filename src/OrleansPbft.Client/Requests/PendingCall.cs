@@ -9,9 +9,17 @@ namespace OrleansPbft.Client;
 internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout)
     : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
-    public ReadOnlyMemory<byte>[] Operations => operations;
+    public const int NoUser = 0;
+
+    public ReadOnlyMemory<byte>[] Operations { get; } = operations;
+
+    /// <summary>A hash of the user or signer for whom the call is made. It only decides the order of calls.</summary>
+    public int User { get; } = GrainCall.HashUser(operations[0].Span) ?? NoUser;
 
     public Instant Submitted => submitted;
+
+    /// <summary>When the call last left the queue for a request.</summary>
+    public Instant TakenAt { get; set; }
 
     /// <summary>The time limit of the call, which may be infinite.</summary>
     public TimeSpan Timeout => timeout;

@@ -13,6 +13,9 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {
+    /// <summary>Further READs would only wait at the replicas, until they time out and are executed again in order.</summary>
+    private const int FullReadWindow = 4;
+
     /// <summary>
     /// While this many READs are in flight, further single-operation queries stay queued, so that they are combined
     /// into one READ. They are sent earlier only if they fill more than half of a READ.
@@ -30,8 +33,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     public ReadDispatcher(ClientContext context)
     {
         _context = context;
-        _queue = new(() => _context, _gate, StartReads);
         _timer = new(context.Time, OnTimer);
+        _queue = new(() => _context, _gate, _timer, StartReads);
         context.Mailbox.Add(this);
     }
 
@@ -190,12 +193,14 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         lock (_gate)
         {
             context = _context;
+            var now = context.Now;
+            if (!_queue.TryFindTurn(now) || (_queue.IsFirstShared && _reads.Count >= FullReadWindow))
+                return null;
             var mayWait = _queue.IsFirstShared && !_queue.IsNearlyFull;
-            if (_queue.Count == 0 || (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow)))
+            if (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow))
                 return null;
             var number = NewNumber();
-            var queries = _queue.Take(out _);
-            var now = context.Now;
+            var queries = _queue.Take(now, out _);
             var timeout = context.Options.RetransmitAfter;
             var read = new OpenRead(number, queries, new(context.Cluster, context.Signer.Client, number, now, timeout));
             foreach (var query in queries)
@@ -252,6 +257,8 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         if (read.Machine.Accepted is not { } agreed)
         {
             Array.ForEach(read.Queries, query => End(query));
+            if (now.Since(read.Queries[0].TakenAt) >= _context.Options.RetransmitAfter)
+                OnTimedOut(read);
         }
         else if (OperationResults.TryRead(agreed.Results, out var results) && results.Length == read.Operations.Length)
         {
@@ -269,6 +276,17 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         }
 
         return false;
+    }
+
+    /// <summary>
+    /// Has the queued queries ordered too. The replicas may still be working on the READ, so further
+    /// READs would pile up behind it.
+    /// </summary>
+    private void OnTimedOut(OpenRead read)
+    {
+        _queue.OnTimedOut(read.Queries);
+        foreach (var query in _queue.Calls.ToArray())
+            End(query);
     }
 
     private void Cancel(PendingQuery query, CancellationToken token)

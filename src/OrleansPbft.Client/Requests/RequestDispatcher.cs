@@ -39,9 +39,9 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             RetransmitAfter = context.Options.RetransmitAfter,
             MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
-        _queue = new(() => _context, _gate, OnResumed);
-        _errors = new(() => _context);
         _timer = new(context.Time, OnTimer);
+        _queue = new(() => _context, _gate, _timer, OnResumed);
+        _errors = new(() => _context);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
         context.Mailbox.Add(this);
     }
@@ -275,12 +275,12 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>Turns queued calls into requests while the session's window has room.</summary>
     private void StartRequests(Instant now, PendingCall? authenticatedByCaller = null)
     {
-        while (_queue.Count > 0)
+        while (_queue.TryFindTurn(now))
         {
             var session = CurrentSession(now);
             if (!session.HasRoom(Window))
                 return;
-            var calls = _queue.Take(out var isShared);
+            var calls = _queue.Take(now, out var isShared);
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
             session.Add(request, isShared);
             TakeEffects(session, now, resend: null);

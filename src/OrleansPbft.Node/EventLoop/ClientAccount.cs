@@ -18,7 +18,7 @@ internal sealed class ClientAccount(ClientId client, ClientId organisation)
 
     private static readonly TimeSpan MinReported = TimeSpan.FromSeconds(1);
 
-    private Instant _waitEnds = new(long.MinValue / 2);
+    private Instant _waitEnds;
     private TimeSpan _waited;
     private string _reason = "";
 

@@ -24,7 +24,7 @@ internal sealed class ClientDemand
     private Instant _answeredAt;
 
     /// <summary>When the client last asked, was answered, or was kept from asking.</summary>
-    public Instant SeenAt { get; private set; } = new(long.MinValue / 2);
+    public Instant SeenAt { get; private set; }
 
     /// <summary>Until when the client is busy, if nothing else happens.</summary>
     public Instant BusyUntil =>

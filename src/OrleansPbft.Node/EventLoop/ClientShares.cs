@@ -144,7 +144,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
             var least = IsBusy(account, now)
                 ? Instant.Min(account.Work.ThrottledUntil, rival.Work.ThrottledUntil)
                 : rival.Work.ThrottledUntil;
-            _virtualLead = TimeSpans.Max(_virtualLead, least.Since(now) + (TimeLimits.RequestBurst / Fraction));
+            _virtualLead = Instant.Max(now.Plus(_virtualLead), least.Plus(TimeLimits.RequestBurst / Fraction)).Since(now);
         }
 
         if (FindCaller(account, now, cost.Time) is not { } caller)

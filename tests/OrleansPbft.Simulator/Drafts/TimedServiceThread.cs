@@ -6,19 +6,20 @@ namespace OrleansPbft.Simulator.Drafts;
 /// <summary>What happens when one replica tries one call.</summary>
 /// <param name="IsAbandoned">True if the replica refuses the call, or gives it up after the duration.</param>
 /// <param name="IsLast">True if the trial is overdue afterwards, and skips the remaining calls.</param>
-internal readonly record struct CallTiming(TimeSpan Duration, bool IsAbandoned = false, bool IsLast = false);
+/// <param name="Calls">The replica measures the duration as this many equal calls; zero to charge nobody.</param>
+internal readonly record struct CallTiming(TimeSpan Duration, bool IsAbandoned = false, bool IsLast = false, int Calls = 0);
 
 /// <summary>Runs one replica's trials in virtual time. Each request must have one call.</summary>
 internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTiming> timingOf) : IServiceThread
 {
     public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
-        var timer = new JobTimer(job, timingOf);
+        var timer = new JobTimer(job, timingOf, time, monitor);
         job.Run(timer);
         time.After(timer.Duration, onEnded);
     }
 
-    private sealed class JobTimer(ServiceJob job, Func<ClientId, CallTiming> timingOf) : ICallMonitor
+    private sealed class JobTimer(ServiceJob job, Func<ClientId, CallTiming> timingOf, VirtualTime time, ICallMonitor stopwatch) : ICallMonitor
     {
         public TimeSpan Duration { get; private set; }
 
@@ -27,6 +28,10 @@ internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTi
         public void OnRequest(RequestId request)
         {
             var timing = timingOf(request.Client);
+            if (timing.Calls > 0)
+                time.After(Duration, () => stopwatch.OnRequest(request));
+            for (var call = 0; call < timing.Calls; call++)
+                time.After(Duration + (timing.Duration * call / timing.Calls), () => stopwatch.OnOperation(0));
             Duration += timing.Duration;
             IsOverdue |= timing.IsLast;
             if (timing.IsAbandoned)

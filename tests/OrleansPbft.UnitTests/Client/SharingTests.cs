@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Security.Cryptography;
+using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
@@ -307,6 +309,92 @@ public sealed class SharingTests : IAsyncDisposable
         var (_, last) = await _test.SubmitNextAsync();
 
         Assert.Equal((first.Request, 4, 4, 1), (again.Request, again.To.Count, next.To.Count, last.To.Count));
+    }
+
+    [Fact]
+    public async Task The_users_of_a_key_take_turns_in_a_request()
+    {
+        var first = await TwoUnansweredAsync();
+        foreach (var user in "aaabbc")
+            _ = Submit(CallOf(user));
+
+        Answer(first);
+
+        Assert.Equal("abcaba".Select(CallOf), (await _test.Transport.NextAsync()).Operations);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_user_with_slow_or_failing_calls_rests_while_the_others_go_on(bool fails)
+    {
+        var slow = TimeLimits.Turn;
+        await CallAsync('a', TimeSpan.Zero);
+        for (var call = 0; call < 3; call++)
+            await CallAsync('s', fails ? TimeSpan.Zero : slow, fails);
+
+        var resting = Submit(CallOf('s'));
+        _test.Time.Advance(1.5 * slow);
+        await CallAsync('a', TimeSpan.Zero);
+        _test.Time.Advance(0.5 * slow);
+        Answer(await _test.Transport.NextAsync());
+        await resting.InTime();
+
+        await CallAsync('s', slow); // the quick call has ended the isolation
+        await CallAsync('s', slow);
+    }
+
+    [Fact]
+    public async Task A_slow_user_who_is_alone_never_rests()
+    {
+        await CallAsync('s', TimeSpan.Zero);
+        for (var call = 0; call < 5; call++)
+            await CallAsync('s', TimeLimits.Turn);
+    }
+
+    [Fact]
+    public async Task Reads_do_not_pile_up_behind_reads_that_time_out()
+    {
+        for (var query = 0; query < 2 + (3 * NearlyFull); query++)
+            _ = Query("report");
+        for (var read = 0; read < 4; read++)
+            Assert.True((await _test.Transport.NextAsync()).IsRead);
+
+        _test.Time.Advance(new PbftClientOptions().RetransmitAfter);
+
+        Assert.False((await _test.Transport.NextAsync()).IsRead);
+        while (_test.Transport.TryNext(out var sent))
+            Assert.False(sent.IsRead);
+    }
+
+    [Fact]
+    public void Tokens_take_turns_by_their_signer()
+    {
+        using ECDsa first = ECDsa.Create(ECCurve.NamedCurves.nistP256), second = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+
+        Assert.Equal(UserOf(first, "1"), UserOf(first, "2"));
+        Assert.NotEqual(UserOf(first, "1"), UserOf(second, "1"));
+        Assert.Null(GrainCall.HashUser("e.no token"u8));
+
+        static int? UserOf(ECDsa key, string id) =>
+            GrainCall.HashUser(ClientUnderTest.Bytes(new CallSigner(key).Sign(new("", "", id, 1, false, GrainCall.WhoAmI))));
+    }
+
+    private static string CallOf(char user) =>
+        Encoding.UTF8.GetString((GrainCall.WhoAmI with { User = new($"{user}", []) }).Encode());
+
+    /// <summary>Makes a user's call, which must leave at once and alone.</summary>
+    private async Task CallAsync(char user, TimeSpan takes, bool fails = false)
+    {
+        var call = Submit(CallOf(user));
+        Assert.True(_test.Transport.TryNext(out var sent));
+        Assert.Equal([CallOf(user)], sent.Operations);
+        _test.Time.Advance(takes);
+        var results = new OperationResultsBuilder(_test.Replicas.Options);
+        results.Start(1);
+        results.Add(fails ? ExecutionStatus.NotFinished : ExecutionStatus.Done, []);
+        _test.Reply(sent, ReplyStatus.Executed, [0, 1], results.ToArray());
+        await call.InTime();
     }
 
     private Task<OperationOutcome> Submit(string operation) => _test.Submit(operation);

@@ -38,7 +38,7 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData(true)]
     public void A_client_pays_for_its_trial_when_its_request_is_accepted_or_fails(bool fails)
     {
-        Try(Make.Request(1, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "500"));
+        Try(Make.Request(1, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "2000"));
         Assert.False(IsThrottled(2));
 
         Commit(accepted: fails ? 1 : 2, fails);
@@ -51,7 +51,7 @@ public sealed class ServiceJobTests : IDisposable
     {
         for (var number = 1; number <= 10; number++)
         {
-            Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "40"));
+            Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "400"));
             Commit(accepted: number < 10 ? 1 : 2);
             Assert.False(IsThrottled(2));
         }
@@ -62,7 +62,7 @@ public sealed class ServiceJobTests : IDisposable
     {
         Deliver(Make.Read(1, client: 1, "0"));
         RunJobs();
-        Try(Make.Request(1, client: 2, operations: "+500"));
+        Try(Make.Request(1, client: 2, operations: "+2000"));
         Commit(accepted: 1);
 
         Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
@@ -72,9 +72,9 @@ public sealed class ServiceJobTests : IDisposable
     [Fact]
     public void A_client_that_waits_for_a_trial_does_not_become_idle_by_the_messages_of_another()
     {
-        Clients.Charge(Make.Client(1), TimeSpan.Zero);
-        Try(Make.Request(1, client: 2, operations: "500"));
-        Clients.Charge(Make.Client(2), TimeSpan.Zero);
+        Clients.OnAsked(Make.Id(1, client: 1), isRead: false);
+        Try(Make.Request(1, client: 2, operations: "2000"));
+        Clients.Charge(Make.Client(2), default);
         Commit(accepted: 1);
 
         Assert.True(IsThrottled(2));
@@ -84,15 +84,15 @@ public sealed class ServiceJobTests : IDisposable
     public void After_a_costly_read_only_the_reads_of_that_client_wait()
     {
         var began = _time.GetTimestamp();
-        Deliver(Make.Read(1, client: 2, "100"));
+        Deliver(Make.Read(1, client: 2, "2000"));
         Deliver(Make.Read(2, client: 2, "100"));
         Deliver(Make.Read(1, client: 1, "1"));
         RunJobs();
-        Assert.Equal(101, _time.GetElapsedTime(began).TotalMilliseconds);
+        Assert.Equal(2001, _time.GetElapsedTime(began).TotalMilliseconds);
 
         _time.Advance(TimeSpan.FromSeconds(1));
         RunJobs();
-        Assert.Equal(1201, _time.GetElapsedTime(began).TotalMilliseconds);
+        Assert.Equal(3101, _time.GetElapsedTime(began).TotalMilliseconds);
     }
 
     [Theory]
@@ -155,6 +155,82 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
+    public void One_job_of_reads_goes_before_each_trial()
+    {
+        Try(Make.Request(1, client: 1, operations: "0"));
+        var trial = Replica.LastTrial!;
+        var outcome = new BatchOutcome(trial.Endorsement.Base, trial.Outcomes, false, []);
+        var proposal = Make.PrePrepare(1, BatchEncoding.Encode(trial.Draft, outcome));
+        Deliver(proposal);
+        _host.Loop.Post(Input.Of(Make.Prepare(proposal, 1)));
+        _host.Loop.Post(Input.Of(Make.Prepare(proposal, 3)));
+        Deliver(new Draft(View.Initial, new(2), Make.Batch(Make.Noon, Make.Request(2, operations: "0")), new(0)));
+        Deliver(Make.Read(1, client: 2, "0"));
+        Deliver(Make.Read(2, client: 2, "0"));
+        Assert.Null(Replica.RunningJob);
+
+        Commit(proposal);
+        Assert.IsType<ReadJob>(Replica.RunningJob);
+        _jobs.Dequeue()();
+        Step();
+        Assert.IsType<Trial>(Replica.RunningJob);
+    }
+
+    [Theory]
+    [InlineData(false, 34)]
+    [InlineData(true, 9)]
+    public void Turns_become_short_once_a_long_trial_has_delayed_another_caller(bool hasCompany, int calls)
+    {
+        if (hasCompany)
+            Clients.OnAsked(Make.Id(1, client: 2), isRead: false);
+        Try(Make.Request(1, operations: "300"));
+        Commit(accepted: 1);
+
+        Try(Make.Request(2, operations: [.. Enumerable.Repeat("30", 100)]));
+
+        Assert.Equal(calls, Replica.LastTrial!.Outcomes.Count(static outcome => !outcome.IsEmpty));
+    }
+
+    [Fact]
+    public void A_read_of_many_slow_calls_is_answered_in_part()
+    {
+        Deliver(Make.Read(1, client: 1, [.. Enumerable.Repeat("30", 512)]));
+        var job = Assert.IsType<ReadJob>(Replica.RunningJob);
+        RunJobs();
+
+        Assert.True(OperationResults.TryRead(job.Answers[0].Results, out var results));
+        Assert.Equal(64, results.Count(static result => result.Status == ExecutionStatus.Done));
+    }
+
+    [Theory]
+    [InlineData("ann", 50, false)]
+    [InlineData("bob", 30, false)]
+    [InlineData("bob", 50, true)]
+    public void A_long_call_ends_only_a_request_of_several_users(string second, int milliseconds, bool ends)
+    {
+        var stopwatch = new JobStopwatch(_time, isRead: false, TimeLimits.TrialSlice);
+        stopwatch.OnRequest(Make.Id(1));
+        foreach (var user in (string[])["ann", second])
+        {
+            stopwatch.OnOperation(0);
+            stopwatch.OnCall(new("A.Report", "", Make.Client(1), user));
+            _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+        }
+
+        Assert.Equal(ends, stopwatch.IsTurnOver);
+    }
+
+    [Fact]
+    public void Background_reads_are_no_reason_to_throttle()
+    {
+        Deliver(Make.Read(1, client: 1, "+0"));
+        Deliver(Make.Read(1, client: 2, "2000"));
+        RunJobs();
+
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
     public void The_job_of_a_stopped_replica_gets_no_row()
     {
         var began = _time.GetTimestamp();
@@ -167,7 +243,7 @@ public sealed class ServiceJobTests : IDisposable
         Assert.False(_host.State.IsLost);
     }
 
-    private bool IsThrottled(int client) => Clients.DelayOf(Make.Client(client)) > TimeSpan.Zero;
+    private bool IsThrottled(int client) => Clients.ThrottledUntil(Make.Client(client)) != default;
 
     private void Try(params Request[] requests)
     {

@@ -84,8 +84,8 @@ public sealed class TimeShareTests
 
     [Theory]
     [InlineData(0, 0.9, 1)]
-    [InlineData(1, 0.09, 0.11)]
-    [InlineData(5, 0.09, 0.11)]
+    [InlineData(1, 0.19, 0.23)]
+    [InlineData(5, 0.19, 0.23)]
     public void A_client_with_costly_reads_gets_a_share_only_beside_other_clients(int others, double least, double most)
     {
         var share = MeasureShare(() =>
@@ -136,7 +136,7 @@ public sealed class TimeShareTests
     public void The_leader_holds_back_a_client_whose_requests_were_costly_until_nobody_else_asks()
     {
         Deliver(Make.Request(1, client: 1, operations: "0"));
-        Deliver(Make.Request(1, client: 2, operations: "1000"));
+        Deliver(Make.Request(1, client: 2, operations: "3000"));
         _node.Run();
         Deliver(Make.Request(2, client: 2, operations: "0"));
         _node.Run();
@@ -164,6 +164,7 @@ public sealed class TimeShareTests
 
         for (var sequence = 1; sequence <= 20; sequence++)
         {
+            node.Time.Advance(Millisecond);
             var proposal = Make.PrePrepare(sequence, Make.Request(sequence, client: 1), repeated);
             node.Loop.Deliver(new(new byte[1], Origin: 0, Verified: proposal));
             foreach (var peer in Enumerable.Range(0, 4).Except([replica]))
@@ -171,7 +172,7 @@ public sealed class TimeShareTests
             Assert.Equal(new(sequence), node.Run().Machine.LastExecuted);
         }
 
-        Assert.Equal(isCharged, node.Loop.Shares.Clients.DelayOf(Make.Client(2)) > TimeSpan.Zero);
+        Assert.Equal(isCharged, node.Loop.Shares.Clients.ThrottledUntil(Make.Client(2)) > node.Context.Clock.Now);
     }
 
     [Fact]
@@ -186,36 +187,6 @@ public sealed class TimeShareTests
         Assert.InRange(share, 0.9, 1);
     }
 
-    [Theory]
-    [InlineData(1, false)]
-    [InlineData(100, true)]
-    public void Only_a_busy_client_still_counts_after_two_seconds_of_silence(int calls, bool counts)
-    {
-        for (var call = 0; call < calls; call++)
-            Clients.Charge(Make.Client(1), TimeSpan.Zero);
-        _node.Time.Advance(2500 * Millisecond);
-
-        Assert.Equal(counts, Clients.Charge(Make.Client(2), 500 * Millisecond) > TimeSpan.Zero);
-    }
-
-    [Fact]
-    public void One_pause_of_the_process_costs_a_client_five_seconds_but_several_costly_requests_add_up()
-    {
-        Clients.Charge(Make.Client(1), TimeSpan.Zero);
-
-        var waits = Enumerable.Range(0, 5).Select(_ => Clients.Charge(Make.Client(2), TimeSpan.FromMinutes(1)));
-
-        Assert.Equal([5, 10, 15, 20, 20], waits.Select(static wait => wait.TotalSeconds));
-    }
-
-    [Fact]
-    public void A_client_waits_at_least_as_long_as_its_slow_call_took()
-    {
-        Clients.Charge(Make.Client(1), TimeSpan.Zero);
-
-        Assert.Equal(9, Clients.Charge(Make.Client(2), TimeSpan.FromSeconds(9)).TotalSeconds);
-    }
-
     [Fact]
     public void Scheduled_work_is_charged_to_a_poller_only_if_the_poll_comes_too_early()
     {
@@ -223,16 +194,16 @@ public sealed class TimeShareTests
             Make.PrePrepare(
                 1,
                 Make.Request(1, client: 1, operations: "0"),
-                Make.Request(1, client: 2, operations: "+500")
+                Make.Request(1, client: 2, operations: "+2000")
             )
         );
         _node.Run();
         Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
-        Assert.True(Clients.DelayOf(Make.Client(2)) <= TimeSpan.Zero);
+        Assert.False(IsThrottled(2));
 
-        Commit(Make.PrePrepare(2, Make.Request(2, client: 2, operations: "+500")));
+        Commit(Make.PrePrepare(2, Make.Request(2, client: 2, operations: "+2000")));
         _node.Run();
-        Assert.True(Clients.DelayOf(Make.Client(2)) > TimeSpan.Zero);
+        Assert.True(IsThrottled(2));
     }
 
     [Fact]
@@ -241,15 +212,15 @@ public sealed class TimeShareTests
         Commit(
             Make.PrePrepare(
                 1,
-                Make.Request(1, client: 1, operations: "+500"),
-                Make.Request(1, client: 2, operations: "+500")
+                Make.Request(1, client: 1, operations: "+2000"),
+                Make.Request(1, client: 2, operations: "+2000")
             )
         );
         _node.Run();
 
-        Assert.Equal(1000 * Millisecond, _work.Spent);
+        Assert.Equal(4000 * Millisecond, _work.Spent);
         Assert.True(Clients.ScheduledWorkDelay <= TimeSpan.Zero);
-        Assert.True(Clients.DelayOf(Make.Client(2)) <= TimeSpan.Zero);
+        Assert.False(IsThrottled(2));
     }
 
     [Theory]
@@ -273,6 +244,8 @@ public sealed class TimeShareTests
         Assert.Equal(isRead, _node.Loop.Inbox.HasRoom(new(1)));
         Assert.True(_node.Loop.Inbox.HasRoom(new(2)));
     }
+
+    private bool IsThrottled(int client) => Clients.ThrottledUntil(Make.Client(client)) > _node.Context.Clock.Now;
 
     private void Deliver(IMessage message) =>
         _node.Loop.Deliver(

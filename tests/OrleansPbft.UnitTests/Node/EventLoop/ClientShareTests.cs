@@ -1,0 +1,122 @@
+using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Node.Tests.EventLoop;
+
+/// <summary>The accounts of one replica, on a manual clock (ADR 0081). Clients from 10 on are of one organisation.</summary>
+public sealed class ClientShareTests
+{
+    private static readonly TimeSpan Millisecond = TimeSpan.FromMilliseconds(1);
+
+    private readonly ManualTime _time = new();
+    private readonly ClientShares _shares;
+
+    public ClientShareTests() =>
+        _shares = new(new(_time), static client => Enumerable.Range(10, 8).Select(Make.Client).Contains(client) ? Make.Client(10) : client);
+
+    private Instant Now => new HostClock(_time).Now;
+
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(30, false)]
+    public void A_client_yields_only_to_a_client_that_asks_again_at_once(int pause, bool yields)
+    {
+        Call(times: 50, pause);
+
+        Assert.Equal(yields, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+    }
+
+    [Fact]
+    public void A_debt_holds_nobody_back_once_the_busy_client_has_left()
+    {
+        Call(times: 50);
+        _shares.Charge(Make.Client(2), new(3000 * Millisecond));
+
+        _time.Advance(200 * Millisecond);
+        Assert.True(IsThrottled(2));
+        _time.Advance(50 * Millisecond);
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
+    public void Two_clients_that_have_shared_a_replica_owe_a_newcomer_nothing()
+    {
+        for (var turn = 0; turn < 1000; turn++)
+        {
+            var id = Make.Id(turn + 1, client: 2 + (turn % 2));
+            _shares.OnAsked(id, isRead: false);
+            _time.Advance(5 * Millisecond);
+            _shares.Charge(id.Client, new(5 * Millisecond));
+            _shares.OnAnswered(id, Now);
+        }
+
+        Call(times: 10);
+        Assert.False(IsThrottled(2) || IsThrottled(3));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(8)]
+    public void More_keys_get_an_organisation_no_more_time(int keys)
+    {
+        var (turn, used) = (100 * Millisecond, TimeSpan.Zero);
+        for (var end = Now.Plus(TimeSpan.FromSeconds(60)); Now < end; Call(times: 1, pause: 5))
+        {
+            _shares.OnAsked(Make.Id(1), isRead: false);
+            foreach (var key in Enumerable.Range(10, keys).Where(key => !IsThrottled(key)))
+            {
+                _time.Advance(turn);
+                _shares.Charge(Make.Client(key), new(turn));
+                used += turn;
+            }
+        }
+
+        Assert.InRange(used.TotalSeconds / 60, 0.38, 0.5);
+    }
+
+    [Theory]
+    [InlineData("long-calls")]
+    [InlineData("flood")]
+    [InlineData("share")]
+    public void A_throttled_client_is_reported_with_the_reason_until_it_has_been_free_for_a_while(string reason)
+    {
+        var cost = TimeSpan.FromSeconds(3);
+        Call(times: 50);
+        _shares.Charge(Make.Client(2), new(cost, default, reason == "long-calls" ? cost : default, reason == "flood"));
+        for (var check = 0; check < 30; check++, Call(times: 50))
+            Assert.True(IsThrottled(2));
+
+        var report = Assert.Single(_shares.Describe());
+        Assert.Equal(($"{Make.Client(2)}", reason), (report.Client, report.Reason));
+        _time.Advance(TimeSpan.FromSeconds(15));
+        Assert.Empty(_shares.Describe());
+    }
+
+    [Theory]
+    [InlineData(1, new[] { 0 })] // an occasional report
+    [InlineData(9, new[] { 9 })]
+    [InlineData(60, new[] { 5, 10, 15, 20, 20 })] // pauses of the process
+    public void The_waits_for_long_calls_are_limited_and_add_up(int seconds, int[] expected)
+    {
+        Call(times: 1);
+        var cost = TimeSpan.FromSeconds(seconds);
+
+        var waits = expected.Select(_ => _shares.Charge(Make.Client(2), new(cost, LongCalls: cost))).ToArray();
+
+        Assert.Equal(expected, waits.Select(static wait => (int)Math.Max(0, wait.TotalSeconds)));
+    }
+
+    private bool IsThrottled(int client) => _shares.ThrottledUntil(Make.Client(client)) > Now;
+
+    /// <summary>Has client 1 make calls that take no time, with a pause in milliseconds before each.</summary>
+    private void Call(int times, int pause = 1)
+    {
+        for (var call = 0; call < times; call++)
+        {
+            _time.Advance(pause * Millisecond);
+            _shares.OnAsked(Make.Id(1), isRead: false);
+            _shares.OnAnswered(Make.Id(1), Now);
+        }
+    }
+}
