@@ -100,8 +100,17 @@ internal sealed class SignedCall
     }
 
     /// <summary>Returns whose key a token's header has, without any verification. Null if the header is malformed.</summary>
-    public static ClientId? PeekSigner(ReadOnlySpan<byte> token) =>
-        token.IndexOf((byte)'.') is > 0 and var end ? TryReadKey(token[..end])?.ClientId : null;
+    public static ClientId? PeekSigner(ReadOnlySpan<byte> token)
+    {
+        try
+        {
+            return token.IndexOf((byte)'.') is > 0 and var end ? ReadKey(token[..end]).ClientId : null;
+        }
+        catch (OperationRejectedException)
+        {
+            return null; // the replicas tell the sender what is wrong
+        }
+    }
 
     /// <summary>Returns null unless an operation is a well-formed token.</summary>
     public static SignedCall? TryParse(ReadOnlySpan<byte> operation)
@@ -125,15 +134,12 @@ internal sealed class SignedCall
             );
     }
 
-    private static PublicKey? TryReadKey(ReadOnlySpan<byte> header) =>
+    private static PublicKey ReadKey(ReadOnlySpan<byte> header) =>
         TryRead<Header>(header) is { Alg: "ES256", Typ: TokenType, Jwk: { Kty: "EC", Crv: "P-256" } key }
         && Decode(Encoding.UTF8.GetBytes(key.X)) is { Length: CoordinateBytes } x
         && Decode(Encoding.UTF8.GetBytes(key.Y)) is { Length: CoordinateBytes } y
-            ? new PublicKey([.. x, .. y])
-            : null;
-
-    private static PublicKey ReadKey(ReadOnlySpan<byte> header) =>
-        TryReadKey(header) ?? throw Malformed(
+            ? new([.. x, .. y])
+            : throw Malformed(
                 $"Its header must have exactly the alg ES256, the typ {TokenType}, and a jwk with the kty EC, the crv P-256, x and y."
             );
 
