@@ -84,7 +84,9 @@ internal sealed class FaultyClient(
                     ? signer.SignRead(number, NextOperations()).Envelope
                     : signer.SignRequest(session, number, NextOperations()).Envelope
             );
-            var to = attack.IsStaggered ? ReplicaSet.Empty.With(new((int)(number % _limits.Replicas))) : connection.Cluster.Cluster.All;
+            var to = attack.IsStaggered
+                ? ReplicaSet.Empty.With(new((int)(number % _limits.Replicas)))
+                : connection.Cluster.Cluster.All;
             do
             {
                 connection.Transport.Send(to, call.Envelope, traceParent: null);
@@ -122,7 +124,12 @@ internal sealed class FaultyClient(
     {
         if (
             !_calls.TryGetValue(id, out var call)
-            || call.CountAnswer() != (attack.IsStaggered ? 1 : attack.IsRead ? _limits.Replicas : _limits.Quorum)
+            || call.CountAnswer()
+                != (
+                    attack.IsStaggered ? 1
+                    : attack.IsRead ? _limits.Replicas
+                    : _limits.Quorum
+                )
         )
             return;
         if (OperationResults.TryRead(encoded, out var results))

@@ -59,7 +59,10 @@ internal sealed record OperationAttack(
     public override async Task<AttackRun> PrepareAsync(AttackedFederation federation)
     {
         var operations = await Prepare(federation);
-        var keys = Keys > 1 ? await federation.AllowKeysAsync(Keys) : [IsByFounder ? federation.FounderKey : federation.AttackerKey];
+        var keys =
+            Keys > 1
+                ? await federation.AllowKeysAsync(Keys)
+                : [IsByFounder ? federation.FounderKey : federation.AttackerKey];
         return async stop => (await Task.WhenAll(keys.Select(key => RunAsync(key, stop)))).Sum();
 
         async Task<long> RunAsync(KeyPair key, CancellationToken stop)

@@ -100,7 +100,14 @@ internal static class Doctor
                 "It should catch up by itself. If it does not, read its log, and check whether its machine is overloaded."
             )),
         ]);
-        return [.. found, .. QuarantineFindings.Of(status), .. CallFindings.Of(status), .. BacklogFindings.Of(status), .. ThrottleFindings.Of(status)];
+        return
+        [
+            .. found,
+            .. QuarantineFindings.Of(status),
+            .. CallFindings.Of(status),
+            .. BacklogFindings.Of(status),
+            .. ThrottleFindings.Of(status),
+        ];
     }
 
     /// <summary>Examines the clock, the state, the disk and the membership table of one replica's silo.</summary>

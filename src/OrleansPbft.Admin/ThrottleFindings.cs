@@ -33,6 +33,11 @@ internal static class ThrottleFindings
                 "The clients ask for more than the cluster can do. Lower their load, or use faster machines (docs/guides/sizing.md)."
             ),
         };
-        return new("throttled", null, Invariant($"{client} was throttled for {throttle.Seconds:F0} s at {place}, because {reason}."), remedy);
+        return new(
+            "throttled",
+            null,
+            Invariant($"{client} was throttled for {throttle.Seconds:F0} s at {place}, because {reason}."),
+            remedy
+        );
     }
 }

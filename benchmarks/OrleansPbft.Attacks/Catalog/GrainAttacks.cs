@@ -30,11 +30,38 @@ internal static class GrainAttacks
             InFlight = 4,
         },
         .. ShortCalls("Method/short", "full requests of calls that are too short to count as long").OrderedAndRead(),
-        ShortCalls("Method/gaps", "one such call at a time, in every gap") with { OperationsPerRequest = 1, InFlight = 1 },
-        ShortCalls("Method/staggered", "16 such calls, at one replica after another").AsRead() with { OperationsPerRequest = 16, IsStaggered = true },
-        ShortCalls("Method/keys", "16 such calls, from each of 8 keys of one organisation") with { OperationsPerRequest = 16, InFlight = 1, Keys = 8 },
-        Of("Method/busy", "the cheapest read, one at a time, so that the others must yield", static _ => Call<Shelf>("full", nameof(IShelf.Compute), 0)).AsRead() with { OperationsPerRequest = 1, InFlight = 1 },
-        Differing("Method/differ-keys", "full requests on which the replicas differ, from 8 keys of one organisation") with { InFlight = 1, Keys = 8 },
+        ShortCalls("Method/gaps", "one such call at a time, in every gap") with
+        {
+            OperationsPerRequest = 1,
+            InFlight = 1,
+        },
+        ShortCalls("Method/staggered", "16 such calls, at one replica after another").AsRead() with
+        {
+            OperationsPerRequest = 16,
+            IsStaggered = true,
+        },
+        ShortCalls("Method/keys", "16 such calls, from each of 8 keys of one organisation") with
+        {
+            OperationsPerRequest = 16,
+            InFlight = 1,
+            Keys = 8,
+        },
+        Of("Method/busy", "the cheapest read, one at a time, so that the others must yield", static _ =>
+                Call<Shelf>("full", nameof(IShelf.Compute), 0)
+            )
+            .AsRead() with
+        {
+            OperationsPerRequest = 1,
+            InFlight = 1,
+        },
+        Differing(
+            "Method/differ-keys",
+            "full requests on which the replicas differ, from 8 keys of one organisation"
+        ) with
+        {
+            InFlight = 1,
+            Keys = 8,
+        },
         Differing("Method/differ", "full requests on which the replicas differ"),
         Differing("Method/differ-singly", "single calls on which the replicas differ, 16 at a time") with
         {

@@ -39,9 +39,7 @@ internal static class KeyValueAttacks
             Range("large/", LargeKey(Random.Shared.Next(LargeEntries)), limit: 1)
         ),
         .. new OperationAttack($"{Service}/Get", "random keys", static _ => Get(RandomKey())).OrderedAndRead(),
-        new($"{Service}/Get/single", "one at a time, so that the others must yield", static _ =>
-            Get(RandomKey())
-        )
+        new($"{Service}/Get/single", "one at a time, so that the others must yield", static _ => Get(RandomKey()))
         {
             OperationsPerRequest = 1,
             InFlight = 1,

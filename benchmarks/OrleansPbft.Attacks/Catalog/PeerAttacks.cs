@@ -19,12 +19,18 @@ internal static class PeerAttacks
                     .Envelope
             )
         ),
-        new("Message/PrePrepare", "512 requests whose signatures are wrong, and so never cached, also as the primary", static peer =>
-            Repeat(
-                peer,
-                peer.Signer.Sign(new PrePrepare(new(peer.Id.Index), peer.LastExecuted, FullBatch(peer), peer.Id))
-            )
-        ) { IsAlsoPrimary = true },
+        new(
+            "Message/PrePrepare",
+            "512 requests whose signatures are wrong, and so never cached, also as the primary",
+            static peer =>
+                Repeat(
+                    peer,
+                    peer.Signer.Sign(new PrePrepare(new(peer.Id.Index), peer.LastExecuted, FullBatch(peer), peer.Id))
+                )
+        )
+        {
+            IsAlsoPrimary = true,
+        },
         new("Message/Draft", "512 valid requests, again and again", static peer =>
             Repeat(
                 peer,

@@ -82,7 +82,11 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
 
     /// <summary>Makes replica 0 the primary, so that the faulty replica stays a backup for the next two terms.</summary>
     public Task RotateToFirstAsync() =>
-        Task.WhenAll(_silos.Select(static silo => silo.WaitUntilAsync<bool>(static isFirst => isFirst, nameof(ProbedSilo.ResignUnlessFirst))));
+        Task.WhenAll(
+            _silos.Select(static silo =>
+                silo.WaitUntilAsync<bool>(static isFirst => isFirst, nameof(ProbedSilo.ResignUnlessFirst))
+            )
+        );
 
     /// <summary>Has the faulty member allow new keys, which then belong to its organisation.</summary>
     public async Task<KeyPair[]> AllowKeysAsync(int count)
@@ -93,8 +97,14 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
         KeyPair[] keys = [.. Enumerable.Range(0, count).Select(static _ => KeyPair.Create())];
         foreach (var key in keys)
         {
-            var allow = new AllowClient($"{key.ClientId}", $"{key.ClientId}", $"{KeyConsent.Create(key, FaultyMember)}");
-            PbftOperationException.ThrowUnlessDone((await client.For(IClientList.ServiceName).SubmitAsync([allow.Encode()])).Results[0]);
+            var allow = new AllowClient(
+                $"{key.ClientId}",
+                $"{key.ClientId}",
+                $"{KeyConsent.Create(key, FaultyMember)}"
+            );
+            PbftOperationException.ThrowUnlessDone(
+                (await client.For(IClientList.ServiceName).SubmitAsync([allow.Encode()])).Results[0]
+            );
         }
 
         return keys;

@@ -224,7 +224,9 @@ internal sealed record GrainCall(
         if (operation is [>= 0x80, ..])
             operation = operation[1..]; // skips the byte that addresses the service
         if (SignedCall.IsToken(operation))
-            return SignedCall.PeekSigner(operation) is { } signer ? signer.ToString().GetHashCode(StringComparison.Ordinal) : null;
+            return SignedCall.PeekSigner(operation) is { } signer
+                ? signer.ToString().GetHashCode(StringComparison.Ordinal)
+                : null;
         var start = operation.EndsWith("]}}"u8) ? operation.LastIndexOf(",\"user\":{"u8) : -1;
         if (start < 0)
             return null;

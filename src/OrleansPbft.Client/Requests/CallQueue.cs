@@ -35,6 +35,9 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     /// </summary>
     public bool IsPaused { get; private set; }
 
+    /// <summary>True if the last reply was at least half full, so that bytes limit the requests, and not time.</summary>
+    public bool HasLargeResults { get; private set; }
+
     public IEnumerable<TCall> Calls => _calls.InTurns().Cast<TCall>();
 
     public void Add(TCall call)
@@ -120,7 +123,9 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
         var ran = calls.Length;
         while (ran > 1 && outcome.Results[ran - 1].Status == ExecutionStatus.NotExecuted)
             ran--;
-        var hasFailed = outcome.Results.Any(static result => result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished);
+        var hasFailed = outcome.Results.Any(static result =>
+            result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
+        );
         _slowUsers.OnEnded(new(calls, 0, ran), isCut: ran < calls.Length, hasFailed, context().Now);
         if (!MayShare(calls[0]))
             return;
@@ -150,7 +155,9 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
             if (!MayJoin(call, first))
                 continue;
             bytes += call.Operations[0].Length;
-            var fits = gathered.Count < _maxShared && context().RequestBytes(gathered.Count + 1, bytes) <= context().Protocol.MaxRequestBytes;
+            var fits =
+                gathered.Count < _maxShared
+                && context().RequestBytes(gathered.Count + 1, bytes) <= context().Protocol.MaxRequestBytes;
             if (call != first && !fits)
                 break;
             gathered.Add((TCall)call);
@@ -173,6 +180,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
                 (fitted, bytes) = (fitted + 1, bytes + result.Data.Length);
         }
 
+        HasLargeResults = 2 * bytes >= limits.MaxResultBytes;
         var limit = fitted < calls ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
         _maxShared = (int)Math.Clamp(limit, 1, limits.MaxOperationsPerRequest);
     }

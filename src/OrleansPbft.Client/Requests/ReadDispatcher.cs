@@ -194,7 +194,10 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         {
             context = _context;
             var now = context.Now;
-            if (!_queue.TryFindTurn(now) || (_queue.IsFirstShared && _reads.Count >= FullReadWindow))
+            if (
+                !_queue.TryFindTurn(now)
+                || (_queue is { IsFirstShared: true, HasLargeResults: false } && _reads.Count >= FullReadWindow)
+            )
                 return null;
             var mayWait = _queue.IsFirstShared && !_queue.IsNearlyFull;
             if (mayWait && (_queue.IsPaused || _reads.Count >= SmallReadWindow))

@@ -32,10 +32,14 @@ internal sealed class SlowUsers
     /// of another.
     /// </summary>
     public Instant NextTurnOf(int user) =>
-        Instant.Min(OthersActiveUntil(user), _isolatedCall is { HasEnded: false, Node: null } ? Instant.Never : _suspects[user].RestsUntil);
+        Instant.Min(
+            OthersActiveUntil(user),
+            _isolatedCall is { HasEnded: false, Node: null } ? Instant.Never : _suspects[user].RestsUntil
+        );
 
     /// <summary>Nobody is isolated unless other users are active.</summary>
-    public bool IsIsolated(int user, Instant now) => _suspects.GetValueOrDefault(user).IsIsolated && now < OthersActiveUntil(user);
+    public bool IsIsolated(int user, Instant now) =>
+        _suspects.GetValueOrDefault(user).IsIsolated && now < OthersActiveUntil(user);
 
     public void OnCalled(QueuedCall call)
     {

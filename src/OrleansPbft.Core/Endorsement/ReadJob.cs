@@ -56,10 +56,9 @@ internal sealed class ReadJob(ServiceSandbox sandbox, IReadOnlyList<Read> reads)
         foreach (var operation in read.Operations)
         {
             monitor?.OnOperation(position: 0);
-            last =
-                isOver
-                    ? new(new(ExecutionStatus.NotExecuted, default))
-                    : Sandbox.Query(operation, read.Client, monitor);
+            last = isOver
+                ? new(new(ExecutionStatus.NotExecuted, default))
+                : Sandbox.Query(operation, read.Client, monitor);
             results.Add(last.Result.Status, last.Result.Data.Span);
             work += last.Work;
             isOver = isOver || results.IsFull || work >= Sandbox.Options.MaxClientWork || monitor?.IsTurnOver == true;

@@ -5,8 +5,12 @@ namespace OrleansPbft.Core;
 /// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
 /// so the client can tell that a replica is behind.
 /// </remarks>
-internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs, Endorser endorser)
-    : ReplicaComponent(context)
+internal sealed class ReadHandler(
+    ReplicaContext context,
+    ReplicatedState state,
+    ServiceJobTracker jobs,
+    Endorser endorser
+) : ReplicaComponent(context)
 {
     private readonly Queue<(Read Read, SequenceNumber Prepared)> _waiting = [];
     private readonly RoundRobin<ClientId, Read> _awaitingJob = new();
@@ -136,7 +140,13 @@ internal sealed class ReadHandler(ReplicaContext context, ReplicatedState state,
 
     /// <summary>Returns the oldest read of each of the next clients that are not throttled.</summary>
     private List<Read> PeekReads() =>
-        [.. _awaitingJob.InTurns().Take(_awaitingJob.Parties).Where(read => !Context.Scheduler.IsThrottled(read.Client)).Take(ReadJob.MaxReads)];
+        [
+            .. _awaitingJob
+                .InTurns()
+                .Take(_awaitingJob.Parties)
+                .Where(read => !Context.Scheduler.IsThrottled(read.Client))
+                .Take(ReadJob.MaxReads),
+        ];
 
     private void StartJob(List<Read> reads)
     {

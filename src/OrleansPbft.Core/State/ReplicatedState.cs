@@ -728,7 +728,9 @@ internal sealed class ReplicatedState
         FindService(operation)?.IsPoll(ServiceAddress.Remove(operation, _services.Length).Span) == true;
 
     private IReplicatedService? FindService(ReadOnlyMemory<byte> operation) =>
-        (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } index ? _services[index] : null;
+        (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } index
+            ? _services[index]
+            : null;
 
     /// <summary>
     /// Gives each service its table. Table 0 holds the sessions, and is skipped. Returns false if a service refuses its

@@ -8,7 +8,12 @@ namespace OrleansPbft.Node;
 /// <param name="Surcharge">The additional cost that the work causes later, or at other replicas.</param>
 /// <param name="LongCalls">The part of the time that went to long pieces, which the replica could not cut short.</param>
 /// <param name="IsOfMessage">True for the handling of a message, as opposed to the execution of its operations.</param>
-internal readonly record struct ClientCost(TimeSpan Time, TimeSpan Surcharge = default, TimeSpan LongCalls = default, bool IsOfMessage = false);
+internal readonly record struct ClientCost(
+    TimeSpan Time,
+    TimeSpan Surcharge = default,
+    TimeSpan LongCalls = default,
+    bool IsOfMessage = false
+);
 
 /// <summary>What <see cref="ClientShares"/> knows of one client. The lock of that class guards the account.</summary>
 internal sealed class ClientAccount(ClientId client, ClientId organisation)
@@ -58,5 +63,10 @@ internal sealed class ClientAccount(ClientId client, ClientId organisation)
     public ThrottleDocument? Describe(Instant now) =>
         _waited < MinReported || now.Since(_waitEnds) > ReportedFor
             ? null
-            : new() { Client = client.ToString(), Reason = _reason, Seconds = _waited.TotalSeconds };
+            : new()
+            {
+                Client = client.ToString(),
+                Reason = _reason,
+                Seconds = _waited.TotalSeconds,
+            };
 }

@@ -132,7 +132,14 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     {
         var now = clock.Now;
         lock (_gate)
-            return [.. _accounts.Values.Select(account => account.Describe(now)).OfType<ThrottleDocument>().OrderByDescending(static throttle => throttle.Seconds).Take(MaxTracked)];
+            return
+            [
+                .. _accounts
+                    .Values.Select(account => account.Describe(now))
+                    .OfType<ThrottleDocument>()
+                    .OrderByDescending(static throttle => throttle.Seconds)
+                    .Take(MaxTracked),
+            ];
     }
 
     private void Charge(ClientAccount account, in ClientCost cost, Instant now)
@@ -144,7 +151,9 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
             var least = IsBusy(account, now)
                 ? Instant.Min(account.Work.ThrottledUntil, rival.Work.ThrottledUntil)
                 : rival.Work.ThrottledUntil;
-            _virtualLead = Instant.Max(now.Plus(_virtualLead), least.Plus(TimeLimits.RequestBurst / Fraction)).Since(now);
+            _virtualLead = Instant
+                .Max(now.Plus(_virtualLead), least.Plus(TimeLimits.RequestBurst / Fraction))
+                .Since(now);
         }
 
         if (FindCaller(account, now, cost.Time) is not { } caller)
@@ -152,14 +161,23 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         if (cost.IsOfMessage)
             account.Messages.Charge(now, cost.Time, Fraction, cost.Surcharge);
         if (cost.LongCalls > TimeSpan.Zero)
-            account.LongCalls.Charge(now, cost.LongCalls, Fraction, cost.LongCalls * (Weigh(account, caller, cost.Time, now) - 1));
+            account.LongCalls.Charge(
+                now,
+                cost.LongCalls,
+                Fraction,
+                cost.LongCalls * (Weigh(account, caller, cost.Time, now) - 1)
+            );
     }
 
     private Instant Throttle(ClientAccount account, Instant now)
     {
         var until = account.BlockedUntil;
         var paidAt = account.Work.ThrottledUntil.Plus(-_virtualLead);
-        if (paidAt > now && FindBusy(account, now) is { } rival && rival.Work.ThrottledUntil < account.Work.ThrottledUntil)
+        if (
+            paidAt > now
+            && FindBusy(account, now) is { } rival
+            && rival.Work.ThrottledUntil < account.Work.ThrottledUntil
+        )
         {
             var rivalLeavesAt = Instant.Min(rival.Demand.BusyUntil.Plus(_stalled), now.Plus(Recheck));
             until = Instant.Max(until, Instant.Min(paidAt, rivalLeavesAt));

@@ -295,7 +295,11 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         _trialTimes.Remove(request.Id, out var trial);
         var execution = _requestTime + trial.Total;
         _execution += execution;
-        var cost = new ClientCost(execution, SurchargeFor(execution), trial.LongCalls + TurnOnLoop(_requestTime).LongCalls);
+        var cost = new ClientCost(
+            execution,
+            SurchargeFor(execution),
+            trial.LongCalls + TurnOnLoop(_requestTime).LongCalls
+        );
         _requestTime = TimeSpan.Zero;
         if (kind == WorkloadKind.ScheduledWork && !shares.Clients.ChargeScheduledWork(cost))
             cost = default;
@@ -310,8 +314,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// request's size would be the wrong measure, because a small request can change thousands of stored values, which
     /// the next checkpoint must hash and write.
     /// </remarks>
-    private TimeSpan SurchargeFor(TimeSpan execution) =>
-        execution * (_overhead / _execution);
+    private TimeSpan SurchargeFor(TimeSpan execution) => execution * (_overhead / _execution);
 
     private void NoteCost(in Account account, TimeSpan cost)
     {

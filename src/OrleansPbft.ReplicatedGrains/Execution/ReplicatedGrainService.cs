@@ -95,7 +95,16 @@ internal sealed class ReplicatedGrainService(
 
     public bool IsBackground(ReadOnlySpan<byte> operation) =>
         operation.StartsWith("{\"grain\":\"\""u8)
-        && GrainCall.NameIn(operation) is nameof(GrainCall.Remind) or nameof(GrainCall.LatestEvent) or nameof(GrainCall.ReadEvents) or nameof(GrainCall.WaitForEvents) or nameof(GrainCall.ReadChanges) or nameof(GrainCall.ScanValues) or nameof(GrainCall.ReadValue) or nameof(GrainCall.IsWaiting) or nameof(GrainCall.Answer);
+        && GrainCall.NameIn(operation)
+            is nameof(GrainCall.Remind)
+                or nameof(GrainCall.LatestEvent)
+                or nameof(GrainCall.ReadEvents)
+                or nameof(GrainCall.WaitForEvents)
+                or nameof(GrainCall.ReadChanges)
+                or nameof(GrainCall.ScanValues)
+                or nameof(GrainCall.ReadValue)
+                or nameof(GrainCall.IsWaiting)
+                or nameof(GrainCall.Answer);
 
     public string Describe(ReadOnlySpan<byte> operation) =>
         _applier.LastDiscarded is { } work && IsPoll(operation)

@@ -406,7 +406,12 @@ public sealed class DoctorTests
     [InlineData(ThrottleDocument.Flood, "its messages")]
     public void A_throttled_client_is_named_with_the_reason(string reason, string cause)
     {
-        var throttle = new ThrottleDocument { Client = "c0ffee", Reason = reason, Seconds = 3 };
+        var throttle = new ThrottleDocument
+        {
+            Client = "c0ffee",
+            Reason = reason,
+            Seconds = 3,
+        };
 
         var result = ExamineHealth(health => health with { Throttles = [throttle, null!] });
 

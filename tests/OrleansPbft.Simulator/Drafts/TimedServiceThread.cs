@@ -7,7 +7,12 @@ namespace OrleansPbft.Simulator.Drafts;
 /// <param name="IsAbandoned">True if the replica refuses the call, or gives it up after the duration.</param>
 /// <param name="IsLast">True if the trial is overdue afterwards, and skips the remaining calls.</param>
 /// <param name="Calls">The replica measures the duration as this many equal calls; zero to charge nobody.</param>
-internal readonly record struct CallTiming(TimeSpan Duration, bool IsAbandoned = false, bool IsLast = false, int Calls = 0);
+internal readonly record struct CallTiming(
+    TimeSpan Duration,
+    bool IsAbandoned = false,
+    bool IsLast = false,
+    int Calls = 0
+);
 
 /// <summary>Runs one replica's trials in virtual time. Each request must have one call.</summary>
 internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTiming> timingOf) : IServiceThread
@@ -19,7 +24,12 @@ internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTi
         time.After(timer.Duration, onEnded);
     }
 
-    private sealed class JobTimer(ServiceJob job, Func<ClientId, CallTiming> timingOf, VirtualTime time, ICallMonitor stopwatch) : ICallMonitor
+    private sealed class JobTimer(
+        ServiceJob job,
+        Func<ClientId, CallTiming> timingOf,
+        VirtualTime time,
+        ICallMonitor stopwatch
+    ) : ICallMonitor
     {
         public TimeSpan Duration { get; private set; }
 

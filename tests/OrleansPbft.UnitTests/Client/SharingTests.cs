@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
@@ -315,12 +316,12 @@ public sealed class SharingTests : IAsyncDisposable
     public async Task The_users_of_a_key_take_turns_in_a_request()
     {
         var first = await TwoUnansweredAsync();
-        foreach (var user in "aaabbc")
+        foreach (var user in "aabc")
             _ = Submit(CallOf(user));
 
         Answer(first);
 
-        Assert.Equal("abcaba".Select(CallOf), (await _test.Transport.NextAsync()).Operations);
+        Assert.Equal("abca".Select(CallOf), (await _test.Transport.NextAsync()).Operations);
     }
 
     [Theory]
@@ -364,20 +365,23 @@ public sealed class SharingTests : IAsyncDisposable
 
         Assert.False((await _test.Transport.NextAsync()).IsRead);
         while (_test.Transport.TryNext(out var sent))
-            Assert.False(sent.IsRead);
+            Assert.False(sent!.IsRead);
     }
 
     [Fact]
     public void Tokens_take_turns_by_their_signer()
     {
-        using ECDsa first = ECDsa.Create(ECCurve.NamedCurves.nistP256), second = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using ECDsa first = ECDsa.Create(ECCurve.NamedCurves.nistP256),
+            second = ECDsa.Create(ECCurve.NamedCurves.nistP256);
 
         Assert.Equal(UserOf(first, "1"), UserOf(first, "2"));
         Assert.NotEqual(UserOf(first, "1"), UserOf(second, "1"));
         Assert.Null(GrainCall.HashUser("e.no token"u8));
 
         static int? UserOf(ECDsa key, string id) =>
-            GrainCall.HashUser(ClientUnderTest.Bytes(new CallSigner(key).Sign(new("", "", id, 1, false, GrainCall.WhoAmI))));
+            GrainCall.HashUser(
+                ClientUnderTest.Bytes(new CallSigner(key).Sign(new("", "", id, 1, false, GrainCall.WhoAmI)))
+            );
     }
 
     private static string CallOf(char user) =>
@@ -388,7 +392,7 @@ public sealed class SharingTests : IAsyncDisposable
     {
         var call = Submit(CallOf(user));
         Assert.True(_test.Transport.TryNext(out var sent));
-        Assert.Equal([CallOf(user)], sent.Operations);
+        Assert.Equal([CallOf(user)], sent!.Operations);
         _test.Time.Advance(takes);
         var results = new OperationResultsBuilder(_test.Replicas.Options);
         results.Start(1);

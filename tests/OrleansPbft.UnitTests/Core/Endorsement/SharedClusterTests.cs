@@ -30,7 +30,9 @@ public sealed class SharedClusterTests : DraftTestBase
 
         var beside = Run(loads);
 
-        Assert.All(loads.Zip(beside), static pair => Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.4, 0.65));
+        Assert.All(loads.Zip(beside), static pair =>
+            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.4, 0.65)
+        );
     }
 
     [Fact]
@@ -47,14 +49,17 @@ public sealed class SharedClusterTests : DraftTestBase
     {
         const int Seconds = 14;
         using var cluster = NewCluster(seed: 4);
-        cluster.TimingOf = (_, client) => new(TimeSpan.FromMilliseconds(loads[client].Milliseconds), Calls: loads[client].Calls);
+        cluster.TimingOf = (_, client) =>
+            new(TimeSpan.FromMilliseconds(loads[client].Milliseconds), Calls: loads[client].Calls);
         var latencies = Array.ConvertAll(loads, static _ => new List<TimeSpan>());
         for (var client = 0; client < loads.Length; client++)
             Call(client);
         cluster.Pass(TimeSpan.FromSeconds(8));
         Array.ForEach(latencies, static list => list.Clear());
         cluster.Pass(TimeSpan.FromSeconds(Seconds));
-        return Array.ConvertAll(latencies, static list => ((double)list.Count / Seconds, list.Order().ElementAt(list.Count / 2)));
+        return Array.ConvertAll(latencies, static list =>
+            ((double)list.Count / Seconds, list.Order().ElementAt(list.Count / 2))
+        );
 
         void Call(int client)
         {

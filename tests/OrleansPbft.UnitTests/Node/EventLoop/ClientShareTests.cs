@@ -13,7 +13,9 @@ public sealed class ClientShareTests
     private readonly ClientShares _shares;
 
     public ClientShareTests() =>
-        _shares = new(new(_time), static client => Enumerable.Range(10, 8).Select(Make.Client).Contains(client) ? Make.Client(10) : client);
+        _shares = new(new(_time), static client =>
+            Enumerable.Range(10, 8).Select(Make.Client).Contains(client) ? Make.Client(10) : client
+        );
 
     private Instant Now => new HostClock(_time).Now;
 

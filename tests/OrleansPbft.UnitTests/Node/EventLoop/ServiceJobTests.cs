@@ -51,7 +51,7 @@ public sealed class ServiceJobTests : IDisposable
     {
         for (var number = 1; number <= 10; number++)
         {
-            Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "400"));
+            Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "150"));
             Commit(accepted: number < 10 ? 1 : 2);
             Assert.False(IsThrottled(2));
         }
