@@ -1,13 +1,15 @@
 namespace OrleansPbft.Benchmarks;
 
+/// <summary>How long a report on the business grains measures.</summary>
+/// <param name="Payments">The payments of one turn.</param>
+/// <param name="WarmUp">The argument of <see cref="BusinessCluster.PrepareAsync"/>.</param>
+internal sealed record Schedule(Workload Payments, int Rounds, TimeSpan WarmUp);
+
 /// <summary>What <see cref="BusinessReport"/> measures. <see cref="Commands"/> describes each option.</summary>
 internal sealed record BusinessOptions
 {
     public required BusinessRow[] Rows { get; init; }
-    public required int Rounds { get; init; }
-    public required int Seconds { get; init; }
-    public required int WarmUpSeconds { get; init; }
-    public required int Accounts { get; init; }
+    public required Schedule Schedule { get; init; }
     public required bool HasBaseline { get; init; }
     public required bool HasPostgres { get; init; }
     public required TimeSpan Delay { get; init; }
@@ -25,11 +27,8 @@ internal sealed record BusinessRow(WorkloadKind Kind, int Callers)
         WorkloadKind.NewOrder,
     ];
 
-    public static BusinessRow[] All => [.. Kinds.SelectMany(RowsOf)];
-
-    public string Work => Kind == WorkloadKind.NewOrder ? "new order" : Kind.ToString().ToLowerInvariant();
-
-    public string Title => $"{Work}, {Callers:N0} {(Callers == 1 ? "caller" : "callers")}";
+    public static BusinessRow[] Defaults =>
+        [.. RowsOf(WorkloadKind.Pay), new(WorkloadKind.Read, 64), new(WorkloadKind.NewOrder, 64)];
 
     /// <summary>
     /// Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.

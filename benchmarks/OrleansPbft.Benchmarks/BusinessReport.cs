@@ -17,21 +17,17 @@ internal sealed class BusinessReport : IDisposable
 
     private readonly BusinessOptions _options;
     private readonly MeasuredPostgres? _postgres;
-    private readonly Dictionary<Contender, MeasuredCluster> _federations = [];
-    private readonly HashSet<WorkloadKind> _completedFills = [];
+    private readonly Dictionary<Contender, BusinessCluster> _federations = [];
     private readonly List<Result> _results = [];
-    private readonly List<(string Work, double[] Current, double[]? Baseline)> _peakMemories = [];
+    private readonly List<PeakMemory> _peakMemories = [];
 
     private BusinessReport(BusinessOptions options)
     {
         _options = options;
         _postgres = options.HasPostgres ? new(standbys: 2) : null;
-        _federations[Contender.Current] = FederationOf(Checkout.Current, 7600);
+        _federations[Contender.Current] = new(Checkout.Current, 7600, options.Delay);
         if (options.HasBaseline)
-            _federations[Contender.Baseline] = FederationOf(Checkout.Baseline, 7620);
-
-        MeasuredCluster FederationOf(Checkout checkout, int port) =>
-            new(checkout, 4, port) { Grains = checkout.Business, Delay = options.Delay };
+            _federations[Contender.Baseline] = new(Checkout.Baseline, 7620, options.Delay);
     }
 
     private enum Contender
@@ -40,6 +36,10 @@ internal sealed class BusinessReport : IDisposable
         Baseline,
         Postgres,
     }
+
+    private Schedule Schedule => _options.Schedule;
+
+    private bool IsDeployed => Schedule.Payments.Has(Features.AsDeployed);
 
     /// <summary>Prints the tables and draws the plot. Throws if a call fails, or if a system's data is wrong.</summary>
     public static async Task RunAsync(BusinessOptions options)
@@ -57,10 +57,9 @@ internal sealed class BusinessReport : IDisposable
 
     private async Task RunAsync()
     {
-        await Console.Error.WriteLineAsync("Starting the systems. Each kind of call is printed after all its rounds.");
         var postgres = _postgres is null ? "PostgreSQL" : await _postgres.StartAsync();
         foreach (var federation in _federations.Values)
-            await federation.StartAsync();
+            await federation.StartAsync(IsDeployed ? BusinessCluster.DeployedLedgerMiB : 0);
 
         PrintSpeedHead(postgres);
         foreach (var rows in _options.Rows.Distinct().GroupBy(static row => row.Kind))
@@ -70,52 +69,35 @@ internal sealed class BusinessReport : IDisposable
         }
 
         PrintCosts();
-        PrintMemory();
+        PeakMemory.Print(_peakMemories);
         await AuditAsync();
         if (_postgres is not null)
             Draw(postgres);
     }
 
-    /// <summary>Returns the workload that creates the data for a kind of call.</summary>
-    private Workload FillFor(WorkloadKind kind) =>
+    private Workload CallsOf(WorkloadKind kind, int callers) =>
+        kind == WorkloadKind.Pay
+            ? Schedule.Payments with { Callers = callers }
+            : new(kind, callers, kind == WorkloadKind.NewOrder ? Items : Orders) { Duration = Schedule.Payments.Duration };
+
+    private string NameOf(WorkloadKind kind) =>
         kind switch
         {
-            // Over a distance, the rate is proportional to the callers.
-            WorkloadKind.Pay => new(
-                WorkloadKind.OpenAccounts,
-                Callers: _options.Delay > TimeSpan.Zero ? 4096 : 512,
-                _options.Accounts
-            ),
-            WorkloadKind.NewOrder => new(WorkloadKind.OpenWarehouses, Callers: 1, Items),
-            _ => new(WorkloadKind.OpenOrders, Callers: 64, Orders),
+            WorkloadKind.Pay when IsDeployed => "pay as deployed",
+            WorkloadKind.NewOrder => "new order",
+            _ => kind.ToString().ToLowerInvariant(),
         };
-
-    private Workload CallsOf(WorkloadKind kind, int callers, int seconds) =>
-        new(kind, callers, FillFor(kind).Keys) { Duration = TimeSpan.FromSeconds(seconds) };
 
     private async Task PrepareAsync(WorkloadKind kind)
     {
-        var fill = FillFor(kind);
-        if (_completedFills.Add(fill.Kind))
-        {
-            if (_postgres is not null)
-                await _postgres.FillAsync(fill);
-            foreach (var federation in _federations.Values)
-                await federation.Load.RunAsync(fill);
-        }
-
-        // The JIT compiler optimizes only code that has run often. Few callers make many small batches, so the code
-        // that runs once for a batch is optimized too. That takes a thousand batches, which all kinds of call share.
+        var calls = CallsOf(kind, PoolSizes.Min());
         foreach (var federation in _federations.Values)
-        {
-            if (_results is [])
-                await federation.Load.RunAsync(CallsOf(kind, callers: 4, 3 * _options.WarmUpSeconds));
-            await federation.Load.RunAsync(CallsOf(kind, callers: 64, _options.WarmUpSeconds));
-            await federation.Load.SettleAsync();
-        }
-
+            await federation.PrepareAsync(calls, Schedule.WarmUp);
         if (_postgres is not null)
-            await _postgres.MeasureAsync(CallsOf(kind, PoolSizes.Min(), seconds: 1));
+        {
+            await _postgres.FillAsync(BusinessCluster.FillFor(calls));
+            await _postgres.MeasureAsync(calls with { Duration = TimeSpan.FromSeconds(1) });
+        }
     }
 
     /// <summary>Measures all rows of one kind in the same rounds, so that the rows share PostgreSQL's turns.</summary>
@@ -125,18 +107,20 @@ internal sealed class BusinessReport : IDisposable
             .Union(rows.SelectMany(PostgresTurnsOf))
             .OrderByDescending(static turn => turn.Callers)
             .ToList();
-        var rounds = await Turns.TakeAsync(turns, _options.Rounds, turn =>
+        var rounds = await Turns.TakeAsync(turns, Schedule.Rounds, async turn =>
         {
-            var calls = CallsOf(kind, turn.Callers, _options.Seconds);
-            return turn.Contender == Contender.Postgres
-                ? _postgres!.MeasureAsync(calls)
-                : _federations[turn.Contender].Load.MeasureAsync(calls, untilSettled: true);
+            var calls = CallsOf(kind, turn.Callers);
+            var measured = turn.Contender == Contender.Postgres
+                ? await _postgres!.MeasureAsync(calls)
+                : await _federations[turn.Contender].Load.MeasureAsync(calls, untilSettled: true);
+            Progress.Report($"  {kind}:{turn.Callers}, {turn.Contender}: {measured.Rate:N0} a second");
+            return measured;
         });
         foreach (var row in rows)
         {
             var fastestPool = PostgresTurnsOf(row).MaxBy(turn => RateOf(rounds[turn]));
             var result = new Result(
-                row,
+                $"{NameOf(kind)}, {row.Callers:N0} {(row.Callers == 1 ? "caller" : "callers")}",
                 rounds[new(Contender.Current, row.Callers)],
                 rounds.GetValueOrDefault(new Turn(Contender.Baseline, row.Callers)),
                 fastestPool is null ? null : rounds[fastestPool]
@@ -146,7 +130,7 @@ internal sealed class BusinessReport : IDisposable
         }
 
         var baseline = _federations.GetValueOrDefault(Contender.Baseline);
-        _peakMemories.Add((rows[0].Work, _federations[Contender.Current].PeakMemories, baseline?.PeakMemories));
+        _peakMemories.Add(new(NameOf(kind), _federations[Contender.Current], baseline));
     }
 
     private IEnumerable<Turn> PostgresTurnsOf(BusinessRow row) =>
@@ -157,7 +141,7 @@ internal sealed class BusinessReport : IDisposable
         if (_postgres is not null)
             await _postgres.AuditAsync();
         foreach (var federation in _federations.Values)
-            await federation.Load.RunAsync(new(WorkloadKind.Audit, Callers: 1, Keys: 0));
+            await federation.AuditAsync();
         Console.WriteLine("\nIn each system, the balances and quantities add up to the acknowledged calls.");
     }
 
@@ -165,7 +149,8 @@ internal sealed class BusinessReport : IDisposable
     {
         Console.WriteLine(
             $"The figures in a cell are those of this checkout, the baseline and {postgres}. Each is the median of "
-                + $"{_options.Rounds} rounds of {_options.Seconds} s, and a ratio has the range of the rounds."
+                + $"{Schedule.Rounds} rounds of {Schedule.Payments.Duration.TotalSeconds} s, "
+ + "and a ratio has the range of the rounds."
         );
         MarkdownTable.PrintHead(
             "work",
@@ -184,7 +169,7 @@ internal sealed class BusinessReport : IDisposable
     {
         List<Measurement>?[] systems = [result.Current, result.Baseline, result.Postgres];
         MarkdownTable.PrintRow(
-            result.Row.Title,
+            result.Title,
             Cell(systems, static median => $"{median.Rate:N0}"),
             Ratio(result.Current, result.Postgres),
             Ratio(result.Baseline, result.Postgres),
@@ -204,10 +189,10 @@ internal sealed class BusinessReport : IDisposable
     {
         Console.WriteLine("\nWhat one call costs an average replica, in this checkout and the baseline:");
         MarkdownTable.PrintHead("work", "processor time, µs", "bytes sent", "bytes to disk");
-        foreach (var (row, current, baseline, _) in _results)
+        foreach (var (title, current, baseline, _) in _results)
         {
             MarkdownTable.PrintRow(
-                row.Title,
+                title,
                 Cell([current, baseline], static median => $"{1e6 * median.ProcessorTime:N0}"),
                 Cell([current, baseline], static median => $"{median.SentBytes:N0}"),
                 Cell([current, baseline], static median => $"{median.WrittenBytes:N0}")
@@ -215,24 +200,10 @@ internal sealed class BusinessReport : IDisposable
         }
     }
 
-    private void PrintMemory()
-    {
-        Console.WriteLine("\nThe most memory that each silo has had resident since its start, in MiB:");
-        MarkdownTable.PrintHead("after", "this checkout", "the baseline", "ratio of the largest");
-        foreach (var (work, current, baseline) in _peakMemories)
-        {
-            var ratio = baseline is null ? "-" : $"{current.Max() / baseline.Max():N2}";
-            MarkdownTable.PrintRow(work, Format(current), Format(baseline), ratio);
-        }
-
-        static string Format(double[]? silos) =>
-            silos is null ? "-" : string.Join(", ", silos.Select(static memory => $"{memory:F0}"));
-    }
-
     private void Draw(string postgres)
     {
         var rates = _results.ConvertAll(static result =>
-            (result.Row.Title, RateOf(result.Current), RateOf(result.Postgres!))
+            (result.Title, RateOf(result.Current), RateOf(result.Postgres!))
         );
         Plots.DrawRatios(_options.PlotPath, rates, postgres);
         Console.WriteLine($"The plot is in {_options.PlotPath}.");
@@ -247,7 +218,7 @@ internal sealed class BusinessReport : IDisposable
 
     /// <summary>Each system's rounds for one row; null for a system that was left out.</summary>
     private sealed record Result(
-        BusinessRow Row,
+        string Title,
         List<Measurement> Current,
         List<Measurement>? Baseline,
         List<Measurement>? Postgres

@@ -17,6 +17,8 @@ internal sealed class Checkout(string name, string folder)
 
     public string Folder => folder;
 
+    public bool HasDomains => File.Exists($"{folder}/docs/guides/domains.md");
+
     public BuiltProgram Silo => new($"{folder}/silo/bin/{Configuration}/net10.0/OrleansPbft.SiloProgram.dll");
 
     public BuiltProgram Console => new($"{folder}/client/bin/{Configuration}/net10.0/OrleansPbft.ClientConsole.dll");
@@ -30,4 +32,6 @@ internal sealed class Checkout(string name, string folder)
 
     /// <summary>The silo and load process of the projected grains, compiled against this version.</summary>
     public BuiltProgram Reporting => new($"artifacts/reporting/{name}/OrleansPbft.Reporting.dll");
+
+    public override string ToString() => name;
 }

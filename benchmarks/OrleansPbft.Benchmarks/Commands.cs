@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.CommandLine.Parsing;
 using System.Numerics;
 using BenchmarkDotNet.Running;
 using OrleansPbft.Client;
@@ -7,7 +6,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>The command line, with one command for each report.</summary>
-internal static class Commands
+internal static partial class Commands
 {
     private const string DefaultSilo = "http://127.0.0.1:5080";
 
@@ -61,7 +60,12 @@ internal static class Commands
         {
             Writes(),
             Business(),
+            EachFeature(),
+            Shares(),
             Signed(),
+            Latency(),
+            Endurance(),
+            EqualWork(),
             Cores(),
             Define(
                 "pages",
@@ -144,90 +148,6 @@ internal static class Commands
         );
         command.Add(kinds);
         return command;
-    }
-
-    private static Command Business()
-    {
-        var rows = new Argument<BusinessRow[]>("rows")
-        {
-            Description = "The rows to measure, such as Pay:64 for 64 callers, or Pay for 1, 64 and 512 callers.",
-            DefaultValueFactory = _ => BusinessRow.All,
-            CustomParser = ParseRows,
-        };
-        var seconds = Positive("--seconds", "The duration of a system's turn in a round.", 3);
-        var warmUp = Positive(
-            "--warm-up",
-            "The seconds of warm-up for each federation and kind of call. The first kind gets four times as long.",
-            7
-        );
-        var accounts = Positive("--accounts", "The number of accounts that Pay uses.", 100_000);
-        var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
-        var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
-        var distant = new Option<bool>("--distant")
-        {
-            Description = "Delay each message by 40 ms. Implies --no-postgres.",
-        };
-        var plot = Optional("--plot", "The file for the plot.", "artifacts/business.svg");
-        var command = Define(
-            "business",
-            "Business transactions on grains, compared with the baseline and PostgreSQL.",
-            [Rounds, seconds, warmUp, accounts, noBaseline, noPostgres, distant, plot],
-            parsed =>
-                BusinessReport.RunAsync(
-                    new()
-                    {
-                        Rows = parsed.GetRequiredValue(rows),
-                        Rounds = parsed.GetValue(Rounds),
-                        Seconds = parsed.GetValue(seconds),
-                        WarmUpSeconds = parsed.GetValue(warmUp),
-                        Accounts = parsed.GetValue(accounts),
-                        HasBaseline = !parsed.GetValue(noBaseline),
-                        HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
-                        Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
-                        PlotPath = parsed.GetRequiredValue(plot),
-                    }
-                )
-        );
-        command.Add(rows);
-        return command;
-    }
-
-    private static BusinessRow[] ParseRows(ArgumentResult result)
-    {
-        List<BusinessRow> rows = [];
-        foreach (var token in result.Tokens)
-        {
-            if (BusinessRow.Parse(token.Value) is { } parsed)
-                rows.AddRange(parsed);
-            else
-                result.AddError(
-                    $"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'."
-                );
-        }
-
-        return [.. rows];
-    }
-
-    private static Command Signed()
-    {
-        var users = Positive("--users", "The number of users. Each makes one call at a time.", 64);
-        var accounts = Positive("--accounts", "The number of accounts.", 100_000);
-        var seconds = Positive("--seconds", "The duration of a row's turn in a round.", 4);
-        var warmUp = Positive("--warm-up", "The seconds of warm-up for each row.", 20);
-        return Define(
-            "signed",
-            "Payments that users sign, with verified receipts, compared with the same payments through ForUser.",
-            [users, accounts, Rounds, seconds, warmUp],
-            parsed =>
-                SignedCallReport.RunAsync(
-                    new(WorkloadKind.Pay, parsed.GetValue(users), parsed.GetValue(accounts))
-                    {
-                        Duration = TimeSpan.FromSeconds(parsed.GetValue(seconds)),
-                    },
-                    parsed.GetValue(Rounds),
-                    TimeSpan.FromSeconds(parsed.GetValue(warmUp))
-                )
-        );
     }
 
     private static Command Cores()

@@ -19,8 +19,8 @@ internal static class IdleReport
                 await Task.WhenAll(ours.StartAsync(), theirs.StartAsync());
             foreach (var cluster in all)
             {
-                var kind = cluster.Grains is null ? WorkloadKind.Fill : WorkloadKind.OpenAccounts;
-                await cluster.Load.RunAsync(new(kind, Callers, Keys));
+                var kind = cluster.Grains is null ? WorkloadKind.Fill : WorkloadKind.Pay;
+                await cluster.Load.RunAsync(new(kind, Callers, Keys) { Calls = Keys });
             }
 
             await Task.Delay(rest);

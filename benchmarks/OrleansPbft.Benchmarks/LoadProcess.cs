@@ -41,9 +41,8 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         var switches = ReadThreads(SwitchesOf);
         var sent = ReadLoopbackBytes();
         var written = ReadWrittenBytes();
-        var clock = Stopwatch.StartNew();
         var measured = await (warmingUp ?? RunAsync(workload));
-        var calls = measured.Rate * clock.Elapsed.TotalSeconds;
+        double calls = measured.Calls + (workload.Has(Features.BusyClient) ? measured.Others!.Calls : 0);
         if (untilSettled)
             await SettleAsync();
         return measured with

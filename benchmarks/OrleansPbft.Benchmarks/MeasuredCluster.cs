@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Benchmarks;
@@ -59,11 +60,10 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public double PeakMemory => PeakMemories.Max();
 
     /// <summary>The most memory that each silo has had resident since it started, in MiB.</summary>
-    public double[] PeakMemories => Array.ConvertAll(_silos, static silo =>
-        {
-            silo!.Refresh();
-            return silo.PeakWorkingSet64 / 1048576.0;
-        });
+    public double[] PeakMemories => ReadMiB(static silo => silo.PeakWorkingSet64);
+
+    /// <summary>The memory that the largest silo has resident now, in MiB.</summary>
+    public double Memory => ReadMiB(static silo => silo.WorkingSet64).Max();
 
     /// <summary>The size of the first replica's files, in MiB.</summary>
     public double Disk =>
@@ -114,14 +114,24 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
     }
 
-    /// <summary>Like <see cref="StartAsync(string[])"/>, for a federation that has the <see cref="Workload.Domain"/>.</summary>
-    public async Task StartWithDomainAsync(params string[] keyOptions)
+    /// <summary>Like <see cref="StartAsync(string[])"/>, for a federation with the <see cref="Workload.AuthorityKey"/>.</summary>
+    public async Task StartWithAuthorityAsync(params string[] keyOptions)
     {
         using var authority = KeyPair.Create();
-        var domain = $"domain={Workload.Domain} member=replica-0 keys={authority.ClientId}";
-        await StartAsync([.. keyOptions, "--role-authority", domain]);
-        KeyFile.Save(Path.Combine(ClientFolder, Workload.AuthorityKey), authority);
+        var domain = checkout.HasDomains ? $"domain={Workload.Domain} member=replica-0 keys=" : "";
+        await StartAsync([.. keyOptions, "--role-authority", $"{domain}{authority.ClientId}"]);
+        var keyFile = Path.Combine(ClientFolder, Workload.AuthorityKey);
+        KeyFile.Save(keyFile, authority);
+        if (!checkout.HasDomains)
+            await RunConsoleAsync(["--config", ClientFolder, "--timeout", "120", "keys", "allow", keyFile]);
     }
+
+    /// <summary>Asks the first replica for the sizes of its state and its ledger.</summary>
+    public async Task<StateStorageDocument> GetStorageAsync() =>
+        (await StatusAsync(0))
+            .GetProperty("health")
+            .GetProperty("storage")
+            .Deserialize<StateStorageDocument>(JsonSerializerOptions.Web)!;
 
     public Uri EndpointOf(int replica) => new($"http://127.0.0.1:{port + 100 + replica}");
 
@@ -198,6 +208,13 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         _relays.ForEach(static relay => relay.DisposeAsync().AsTask().Wait());
         _http.Dispose();
     }
+
+    private double[] ReadMiB(Func<Process, long> bytesOf) =>
+        Array.ConvertAll(_silos, silo =>
+        {
+            silo!.Refresh();
+            return bytesOf(silo) / 1048576.0;
+        });
 
     private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
 

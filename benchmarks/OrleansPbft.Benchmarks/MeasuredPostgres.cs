@@ -34,6 +34,8 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
     private readonly string _password = RandomNumberGenerator.GetHexString(32);
     private readonly List<(Process Process, Task<string> Log)> _servers = [];
     private readonly Dictionary<WorkloadKind, long> _acknowledgedCalls = [];
+    private readonly HashSet<string> _completedScripts = [];
+    private long _callIds;
 
     /// <summary>Starts the servers. Returns the name and version, such as "PostgreSQL 15.8".</summary>
     public async Task<string> StartAsync()
@@ -67,7 +69,7 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
         return $"PostgreSQL {(await PsqlAsync("--command=show server_version")).Split(' ')[0]}";
     }
 
-    /// <summary>Creates the tables that correspond to the grains which the workload creates.</summary>
+    /// <summary>Creates the tables that correspond to the grains which the workload creates, unless they exist.</summary>
     public async Task FillAsync(Workload fill)
     {
         var script = fill.Kind switch
@@ -77,7 +79,8 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
             WorkloadKind.OpenWarehouses => "warehouses",
             _ => throw new ArgumentException($"{fill.Kind} creates no grains.", nameof(fill)),
         };
-        await PsqlAsync($"--set=keys={fill.Keys}", $"--file={Scripts}/{script}.sql");
+        if (_completedScripts.Add(script))
+            await PsqlAsync($"--set=keys={fill.Keys}", $"--file={Scripts}/{script}.sql");
     }
 
     /// <summary>
@@ -92,6 +95,7 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
                 "--protocol=prepared",
                 $"--file={Scripts}/{NameOf(workload.Kind)}.pgbench",
                 $"--define=keys={workload.Keys}",
+                $"--define=has_id={(workload.Has(Features.CallIds) ? 1 : 0)}",
                 $"--client={workload.Callers}",
                 $"--jobs={Math.Min(workload.Callers, Environment.ProcessorCount)}",
                 $"--time={(ConnectionWarmUp + workload.Duration).TotalSeconds}",
@@ -103,6 +107,7 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
         var calls = logs.SelectMany(File.ReadLines).Select(ParseCall).ToList();
         Array.ForEach(logs, File.Delete);
         _acknowledgedCalls[workload.Kind] = _acknowledgedCalls.GetValueOrDefault(workload.Kind) + calls.Count;
+        _callIds += workload.Has(Features.CallIds) ? calls.Count : 0;
         await WaitForStandbysAsync();
 
         var end = calls.Max(static call => call.Ended);
@@ -118,6 +123,8 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
     {
         foreach (var (kind, calls) in _acknowledgedCalls.Where(static entry => entry.Key != WorkloadKind.Read))
             await PsqlAsync($"--command=call audit_{NameOf(kind)}({calls})");
+        if (_callIds > 0)
+            await PsqlAsync($"--command=select expect('call ids', {_callIds}, count(*)) from calls");
     }
 
     public string ConnectionStringOf(string database) =>

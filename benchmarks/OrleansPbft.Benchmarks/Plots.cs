@@ -68,6 +68,36 @@ internal static class Plots
         plot.SaveSvg(path, 800, 100 + (28 * rows.Count));
     }
 
+    /// <summary>Draws the median and the 99th percentile of the latencies, against the offered calls a second.</summary>
+    public static void DrawLatencies(
+        string path,
+        List<(int Rate, Measurement Payments, Measurement Reads)> points,
+        double readShare
+    )
+    {
+        using var plot = new Plot();
+        plot.Title($"Four replicas as deployed: random arrivals, {100 * readShare:F0} % reads");
+        plot.XLabel("offered calls a second");
+        plot.YLabel("latency, ms");
+        plot.Axes.Left.TickGenerator = LogarithmicTicks();
+        Add("payments, p99", points.Select(static point => point.Payments.P99), Blue, LinePattern.Dotted);
+        Add("payments, median", points.Select(static point => point.Payments.Median), Blue, LinePattern.Solid);
+        Add("reads, p99", points.Select(static point => point.Reads.P99), Orange, LinePattern.Dotted);
+        Add("reads, median", points.Select(static point => point.Reads.Median), Orange, LinePattern.Solid);
+        plot.Axes.AutoScale();
+        plot.Axes.SetLimitsX(0, 1.05 * points[^1].Rate);
+        plot.ShowLegend(Alignment.LowerRight);
+        plot.SaveSvg(path, 800, 400);
+
+        void Add(string name, IEnumerable<double> seconds, Color colour, LinePattern pattern)
+        {
+            var places = points.Zip(seconds, (point, latency) => new Coordinates(point.Rate, Math.Log10(1000 * latency)));
+            var line = plot.Add.Scatter(places.ToArray(), colour);
+            line.LegendText = name;
+            line.LinePattern = pattern;
+        }
+    }
+
     /// <summary>Draws one panel for each figure, against the number of entries in the state.</summary>
     public static void DrawGrowth(string path, long[] sizes, (string Title, double[] Values)[] figures)
     {

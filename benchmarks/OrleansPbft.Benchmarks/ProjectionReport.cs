@@ -81,9 +81,7 @@ internal static class ProjectionReport
                     : postgres.ConnectionStringOf(version);
             var before = cluster.ProcessorTime;
             var measured = await cluster.Load.RunAsync(new(kind, Callers: 1, rows) { Database = database });
-            await Console.Error.WriteLineAsync(
-                $"{clock.Elapsed.TotalSeconds:F0} s: {kind}, {version}: {measured.Rate:N0}"
-            );
+            Progress.Report($"  {kind}, {version}: {measured.Rate:N0} a second");
             return measured with { ProcessorTime = (cluster.ProcessorTime - before).TotalSeconds / rows };
         }
     }

@@ -14,6 +14,8 @@ internal static class Turns
         var results = candidates.ToDictionary(static candidate => candidate, static _ => new List<Measurement>());
         for (var round = 0; round < rounds; round++)
         {
+            Progress.Report($"Round {round + 1} of {rounds}");
+
             // The order alternates, so that a machine that speeds up or slows down favours no candidate.
             foreach (var candidate in round % 2 == 0 ? candidates : candidates.Reverse())
                 results[candidate].Add(await measure(candidate));

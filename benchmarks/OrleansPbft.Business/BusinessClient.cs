@@ -1,5 +1,5 @@
-using System.Numerics;
 using OrleansPbft.Benchmarks;
+using static OrleansPbft.Business.Audit;
 
 namespace OrleansPbft.Business;
 
@@ -7,56 +7,41 @@ namespace OrleansPbft.Business;
 /// Runs workloads on the grains of a new cluster. Keeps totals of all acknowledged calls, so that an audit can tell
 /// whether a call was lost, repeated or applied in part.
 /// </summary>
-internal sealed class BusinessClient(PbftClient client)
+internal sealed class BusinessClient(Clients clients)
 {
-    private const int Branches = 100;
-    private const int Tellers = 10 * Branches;
     private const int Warehouses = 4;
     private const int Districts = District.PerWarehouse * Warehouses;
 
-    /// <summary>How many items or accounts one call creates or audits. This is well within a call's limits.</summary>
-    private const int PageSize = 500;
+    private readonly PbftClient _client = clients.First;
+    private readonly Dictionary<Features, PaymentLoad> _paymentLoads = [];
 
-    private int _accounts;
     private int _orders;
     private int _items;
 
-    private long _payments;
-    private long _amountPaid;
     private long _edits;
     private long _newOrders;
     private long _orderLines;
     private long _unitsSold;
 
-#if !BEFORE_RC3
-    public required WebServer Server { get; init; }
-#endif
-
     public Task<Measurement> RunAsync(Workload workload)
     {
-#if BEFORE_RC3
-        IPbftClient[] payers = [client];
-#else
-        var payers = Server.ClientsOf(workload.Caller);
-#endif
         var keys = checked((int)workload.Keys);
         return workload.Kind switch
         {
-            WorkloadKind.OpenAccounts => OpenAccountsAsync(workload.Callers, keys),
+            WorkloadKind.NameClient => RunOnceAsync(_ => clients.NameFirstAsync()),
+            WorkloadKind.OpenAccounts => PaymentLoadOf(workload).OpenAsync(workload.Callers),
             WorkloadKind.OpenOrders => OpenOrdersAsync(workload.Callers, keys),
             WorkloadKind.OpenWarehouses => RunOnceAsync(_ => OpenWarehousesAsync(keys)),
-            WorkloadKind.Pay => RunTimedAsync(caller =>
-                PayAsync(payers[caller % payers.Length], Random.Shared.Next(keys))
-            ),
+            WorkloadKind.Pay => PaymentLoadOf(workload).PayAsync(workload),
+            WorkloadKind.ReuseFirstId => RunOnceAsync(_ => PaymentLoadOf(workload).ReuseFirstIdAsync()),
             WorkloadKind.Edit => RunTimedAsync(_ => EditAsync(Random.Shared.Next(keys))),
             WorkloadKind.Read => RunTimedAsync(_ => ReadAsync(Random.Shared.Next(keys))),
             WorkloadKind.NewOrder => RunTimedAsync(_ => NewOrderAsync(keys)),
             WorkloadKind.Audit => RunOnceAsync(_ => AuditAsync()),
 
 #if !BEFORE_RC3
-            WorkloadKind.EnrollUsers => RunOnceAsync(_ => Server.StartAsync(workload.Callers)),
             WorkloadKind.OpenAssets or WorkloadKind.FindAssets or WorkloadKind.ReadHistory => AssetLoad.RunAsync(
-                client,
+                _client,
                 workload
             ),
 #endif
@@ -69,16 +54,17 @@ internal sealed class BusinessClient(PbftClient client)
         static Task<Measurement> RunOnceAsync(Func<long, Task> call) => LoadGenerator.RepeatAsync(1, 1, call);
     }
 
-    private Task<Measurement> OpenAccountsAsync(int callers, int accounts)
+    private PaymentLoad PaymentLoadOf(Workload workload)
     {
-        _accounts = accounts;
-        return LoadGenerator.RepeatAsync(callers, accounts, account => PayAsync(client, account));
+        var features = workload.Features & Features.OfAccounts;
+        return _paymentLoads.GetValueOrDefault(features)
+            ?? (_paymentLoads[features] = PaymentLoad.For(features, clients, (int)workload.Keys));
     }
 
     private Task<Measurement> OpenOrdersAsync(int callers, int orders)
     {
         _orders = orders;
-        return LoadGenerator.RepeatAsync(callers, orders, key => client.GetGrain<IOrder>(key).Open());
+        return LoadGenerator.RepeatAsync(callers, orders, key => _client.GetGrain<IOrder>(key).Open());
     }
 
     private async Task OpenWarehousesAsync(int items)
@@ -88,27 +74,19 @@ internal sealed class BusinessClient(PbftClient client)
             await district.Open();
         foreach (var (first, count) in Pages(items))
         {
-            await client.GetGrain<IPriceList>(0).AddItems(first, count);
+            await _client.GetGrain<IPriceList>(0).AddItems(first, count);
             foreach (var warehouse in Grains<IWarehouse>(Warehouses))
                 await warehouse.AddItems(first, count);
         }
     }
 
-    private async Task PayAsync(IPbftClient payer, long account)
-    {
-        var amount = Random.Shared.Next(-5000, 5000);
-        await payer.GetGrain<IAccount>(account).Pay(Random.Shared.Next(Tellers), amount);
-        Interlocked.Increment(ref _payments);
-        Interlocked.Add(ref _amountPaid, amount);
-    }
-
     private async Task EditAsync(long order)
     {
-        await client.GetGrain<IOrder>(order).Edit(Random.Shared.Next(Order.Lines));
+        await _client.GetGrain<IOrder>(order).Edit(Random.Shared.Next(Order.Lines));
         Interlocked.Increment(ref _edits);
     }
 
-    private Task<int> ReadAsync(long order) => client.GetGrain<IOrder>(order).Read(Random.Shared.Next(Order.Lines));
+    private Task<int> ReadAsync(long order) => _client.GetGrain<IOrder>(order).Read(Random.Shared.Next(Order.Lines));
 
     private async Task NewOrderAsync(int itemCount)
     {
@@ -118,7 +96,7 @@ internal sealed class BusinessClient(PbftClient client)
         List<OrderedItem> items = new(lineCount);
         for (var line = 0; line < lineCount; line++)
             items.Add(new((line * itemsPerLine) + Random.Shared.Next(itemsPerLine), Random.Shared.Next(1, 11)));
-        var district = client.GetGrain<IDistrict>(Random.Shared.Next(Districts));
+        var district = _client.GetGrain<IDistrict>(Random.Shared.Next(Districts));
         await district.NewOrder(Random.Shared.Next(District.Customers), items);
         Interlocked.Increment(ref _newOrders);
         Interlocked.Add(ref _orderLines, lineCount);
@@ -127,42 +105,30 @@ internal sealed class BusinessClient(PbftClient client)
 
     private async Task AuditAsync()
     {
-        var auditor = client.GetGrain<IAuditor>(0);
-        var accounts = Pages(_accounts).Select(page => auditor.SumAccounts(page.First, page.Count));
-        var tellers = Pages(Tellers).Select(page => auditor.SumTellers(page.First, page.Count));
-        var branches = Grains<IBranch>(Branches).ToList();
-        await ExpectAsync("postings", _payments, branches.Select(static branch => branch.Postings()));
-        await ExpectAsync("balances of the accounts", _amountPaid, accounts);
-        await ExpectAsync("balances of the tellers", _amountPaid, tellers);
-        await ExpectAsync("balances of the branches", _amountPaid, branches.Select(static branch => branch.Balance()));
+        foreach (var (features, load) in _paymentLoads)
+            await load.AuditAsync(features);
+        var payments = _paymentLoads.Values.Sum(static load => load.Payments);
+        var paid = _paymentLoads.Values.Sum(static load => load.AmountPaid);
+        var bank = _client.GetGrain<IBank>(0);
+        var tellers = Pages(PaymentLoad.Tellers).Select(page => bank.SumTellers(page.First, page.Count));
+        var branches = Grains<IBranch>(PaymentLoad.Branches).ToList();
+        await ExpectSumAsync("postings", payments, branches.Select(static branch => branch.Postings()));
+        await ExpectSumAsync("balances of the tellers", paid, tellers);
+        await ExpectSumAsync("balances of the branches", paid, branches.Select(static branch => branch.Balance()));
 
         // Each line begins with a quantity of 1, and each edit adds 1.
         var quantities = Grains<IOrder>(_orders).Select(static order => order.TotalQuantity());
-        await ExpectAsync("quantities of the orders", (_orders * Order.Lines) + _edits, quantities);
+        await ExpectSumAsync("quantities of the orders", (_orders * Order.Lines) + _edits, quantities);
 
         var districts = Grains<IDistrict>(Districts).ToList();
         var unitsSold = Grains<IWarehouse>(Warehouses)
             .SelectMany(warehouse => Pages(_items).Select(page => warehouse.UnitsSold(page.First, page.Count)));
-        await ExpectAsync("new orders", _newOrders, districts.Select(static district => district.OrderCount()));
-        await ExpectAsync("order lines", _orderLines, districts.Select(static district => district.LineCount()));
-        await ExpectAsync("units sold", _unitsSold, unitsSold);
+        await ExpectSumAsync("new orders", _newOrders, districts.Select(static district => district.OrderCount()));
+        await ExpectSumAsync("order lines", _orderLines, districts.Select(static district => district.LineCount()));
+        await ExpectSumAsync("units sold", _unitsSold, unitsSold);
     }
-
-    /// <param name="calls">A lazy sequence, so that each call begins when the previous call has returned.</param>
-    private static async Task ExpectAsync<T>(string what, long expected, IEnumerable<Task<T>> calls)
-        where T : IBinaryInteger<T>
-    {
-        var actual = 0L;
-        foreach (var call in calls)
-            actual += long.CreateChecked(await call);
-        if (actual != expected)
-            throw new InvalidOperationException($"The {what} add up to {actual}, but should add up to {expected}.");
-    }
-
-    private static IEnumerable<(int First, int Count)> Pages(int total) =>
-        Enumerable.Range(0, total).Chunk(PageSize).Select(static page => (page[0], page.Length));
 
     private IEnumerable<TGrain> Grains<TGrain>(int count)
         where TGrain : class, IReplicatedGrain, IGrainWithIntegerKey =>
-        Enumerable.Range(0, count).Select(key => client.GetGrain<TGrain>(key));
+        Enumerable.Range(0, count).Select(key => _client.GetGrain<TGrain>(key));
 }

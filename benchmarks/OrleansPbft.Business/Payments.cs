@@ -4,13 +4,16 @@ using Orleans.Concurrency;
 namespace OrleansPbft.Business;
 
 /// <summary>The transaction of TPC-B: a payment changes an account, a teller and a branch, and adds to a history.</summary>
-public interface IAccount : IReplicatedGrain, IGrainWithIntegerKey
+public interface IPayable
 {
+    Task Open();
     Task<long> Pay(int teller, int amount);
 
     [ReadOnly]
     Task<long> Balance();
 }
+
+public interface IAccount : IPayable, IReplicatedGrain, IGrainWithIntegerKey;
 
 public interface ITeller : IReplicatedGrain, IGrainWithIntegerKey
 {
@@ -31,11 +34,17 @@ public interface IBranch : IReplicatedGrain, IGrainWithIntegerKey
     Task<long> Balance();
 }
 
-/// <summary>Adds up the balances of consecutive keys, which is quicker than a client's call for each key.</summary>
-public interface IAuditor : IReplicatedGrain, IGrainWithIntegerKey
+/// <summary>Works on consecutive keys, which is quicker than a client's call for each key.</summary>
+public interface IBank : IReplicatedGrain, IGrainWithIntegerKey
 {
+    /// <param name="contract">The name of the accounts' interface.</param>
+    Task OpenAccounts(string contract, int first, int count);
+
     [ReadOnly]
-    Task<long> SumAccounts(int first, int count);
+    Task<string?> NameOfCaller();
+
+    [ReadOnly]
+    Task<long> SumAccounts(string contract, int first, int count);
 
     [ReadOnly]
     Task<long> SumTellers(int first, int count);
@@ -43,9 +52,16 @@ public interface IAuditor : IReplicatedGrain, IGrainWithIntegerKey
 
 public sealed record Posting(long Account, int Teller, int Amount, DateTime At);
 
-public sealed class Account : ReplicatedGrain, IAccount
+public abstract class AccountBase : ReplicatedGrain, IPayable
 {
-    private long _balance;
+    private long _cents;
+
+    protected long Cents => _cents;
+
+    /// <summary>Differs from 0, because a grain that has only default values is not stored.</summary>
+    public static long OpeningBalanceOf(long key) => key + 1;
+
+    public async Task Open() => _cents = OpeningBalanceOf(this.GetPrimaryKeyLong());
 
     public async Task<long> Pay(int teller, int amount)
     {
@@ -53,11 +69,16 @@ public sealed class Account : ReplicatedGrain, IAccount
         await GrainFactory
             .GetGrain<IBranch>(teller / 10)
             .Book(new(this.GetPrimaryKeyLong(), teller, amount, DateTime.UtcNow));
-        return _balance += amount;
+        OnPaid(teller, amount);
+        return _cents += amount;
     }
 
-    public async Task<long> Balance() => _balance;
+    public async Task<long> Balance() => _cents;
+
+    protected virtual void OnPaid(int teller, int amount) { }
 }
+
+public sealed class Account : AccountBase, IAccount;
 
 public sealed class Teller : ReplicatedGrain, ITeller
 {
@@ -83,13 +104,21 @@ public sealed class Branch([FromKeyedServices("history")] IDurableList<Posting> 
     public async Task<long> Balance() => _balance;
 }
 
-public sealed class Auditor : ReplicatedGrain, IAuditor
+public sealed class Bank : ReplicatedGrain, IBank
 {
-    public async Task<long> SumAccounts(int first, int count)
+    public async Task OpenAccounts(string contract, int first, int count)
+    {
+        for (var key = first; key < first + count; key++)
+            await GetAccount(contract, key).Open();
+    }
+
+    public async Task<string?> NameOfCaller() => CallerName;
+
+    public async Task<long> SumAccounts(string contract, int first, int count)
     {
         var sum = 0L;
         for (var key = first; key < first + count; key++)
-            sum += await GrainFactory.GetGrain<IAccount>(key).Balance();
+            sum += await GetAccount(contract, key).Balance();
         return sum;
     }
 
@@ -100,4 +129,15 @@ public sealed class Auditor : ReplicatedGrain, IAuditor
             sum += await GrainFactory.GetGrain<ITeller>(key).Balance();
         return sum;
     }
+
+    private IPayable GetAccount(string contract, int key) =>
+        contract switch
+        {
+            nameof(IWatchedAccount) => GrainFactory.GetGrain<IWatchedAccount>(key),
+            nameof(IProjectedAccount) => GrainFactory.GetGrain<IProjectedAccount>(key),
+            nameof(IRecordedAccount) => GrainFactory.GetGrain<IRecordedAccount>(key),
+            nameof(IIndexedAccount) => GrainFactory.GetGrain<IIndexedAccount>(key),
+            nameof(IFullAccount) => GrainFactory.GetGrain<IFullAccount>(key),
+            _ => GrainFactory.GetGrain<IAccount>(key),
+        };
 }

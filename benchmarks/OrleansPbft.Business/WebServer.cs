@@ -9,30 +9,21 @@ using OrleansPbft.Benchmarks;
 namespace OrleansPbft.Business;
 
 /// <summary>Lets the load process's client serve users, who live in the same process.</summary>
-/// <param name="folder">The client's folder, with the <see cref="Workload.AuthorityKey"/>.</param>
-internal sealed class WebServer(PbftClient client, string folder) : IAsyncDisposable
+internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyncDisposable
 {
+    private const string Domain = Workload.Domain;
+
     private readonly List<ECDsa> _keys = [];
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
     private WebApplication? _app;
 
     private ICallRelay Relay => field ??= new CallRelay(client);
 
-    /// <summary>Gives the client its grant, enrolls a key for each user, and serves the relay on loopback.</summary>
-    public async Task StartAsync(int users)
+    /// <summary>Gives the client its grant, and serves the relay on loopback.</summary>
+    public async Task StartAsync()
     {
-        const string Domain = Workload.Domain;
-        await using var authority = await PbftClient.ConnectAsync(
-            new() { Folder = folder, KeyFile = Path.Combine(folder, Workload.AuthorityKey) }
-        );
-        using var serverKey = KeyFile.Load(Path.Combine(folder, "client.pem"));
-        await authority.EnrollAsync(KeyConsent.Create(serverKey, Domain), $"web@{Domain}", []);
         await authority.AllowUsersAsync(client.Id, new(Domain, []));
-        _keys.AddRange(Enumerable.Range(0, users).Select(static _ => ECDsa.Create(ECCurve.NamedCurves.nistP256)));
-        await Task.WhenAll(
-            SignersOf(Relay)
-                .Select(user => authority.EnrollUserAsync(user.CreateConsent(Domain), $"{user.Id}@{Domain}", []))
-        );
+        Audit.Expect("caller's name", $"user-0@{Domain}", await SignIn(0).GetGrain<IBank>(0).NameOfCaller());
 
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
@@ -42,15 +33,23 @@ internal sealed class WebServer(PbftClient client, string folder) : IAsyncDispos
         await _app.StartAsync();
     }
 
-    /// <summary>Returns the clients that the callers of a workload use in turn.</summary>
-    public IPbftClient[] ClientsOf(CallerKind kind) =>
-        kind switch
+    /// <summary>Returns a client for each user of a workload. Users who sign are enrolled on their first use.</summary>
+    public async Task<IPbftClient[]> GetUsersAsync(Workload workload)
+    {
+        var users = Enumerable.Range(0, workload.Users);
+        if (!workload.Has(Features.Signed))
+            return [.. users.Select(SignIn)];
+        if (_keys is [])
         {
-            CallerKind.User => [.. Enumerable.Range(0, _keys.Count).Select(SignIn)],
-            CallerKind.Signer => [.. SignersOf(Relay)],
-            CallerKind.SignerOverHttp => [.. SignersOf(new HttpCallRelay(_http, new(_app!.Urls.Single())))],
-            _ => [client],
-        };
+            _keys.AddRange(users.Select(static _ => ECDsa.Create(ECCurve.NamedCurves.nistP256)));
+            await Task.WhenAll(
+                SignersOf(Relay)
+                    .Select(user => authority.EnrollUserAsync(user.CreateConsent(Domain), $"{user.Id}@{Domain}", []))
+            );
+        }
+
+        return [.. SignersOf(workload.Has(Features.Http) ? new HttpCallRelay(_http, new(_app!.Urls.Single())) : Relay)];
+    }
 
     public ValueTask DisposeAsync()
     {
@@ -62,7 +61,7 @@ internal sealed class WebServer(PbftClient client, string folder) : IAsyncDispos
     private IPbftClient SignIn(int user) =>
         client.ForUser(
             new(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, $"user-{user}")], "password")),
-            Workload.Domain
+            Domain
         );
 
     private IEnumerable<SigningClient> SignersOf(ICallRelay relay) =>

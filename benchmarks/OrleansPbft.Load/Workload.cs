@@ -8,7 +8,7 @@ internal enum WorkloadKind
     BulkFill,
 
     // These call the grains of OrleansPbft.Business.
-    EnrollUsers,
+    NameClient,
     OpenAccounts,
     OpenOrders,
     Pay,
@@ -19,6 +19,7 @@ internal enum WorkloadKind
     OpenAssets,
     FindAssets,
     ReadHistory,
+    ReuseFirstId,
 
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
     Audit,
@@ -29,17 +30,42 @@ internal enum WorkloadKind
     ProjectToPostgres,
 }
 
-/// <summary>Who makes a payment. Users need <see cref="WorkloadKind.EnrollUsers"/> first, which makes one for each caller.</summary>
-internal enum CallerKind
+/// <summary>What is added to plain payments.</summary>
+[Flags]
+internal enum Features
 {
-    Server,
+    None = 0,
+    Ledger = 1 << 0,
+    CallIds = 1 << 1,
 
-    /// <summary>The server calls for a user.</summary>
-    User,
+    /// <summary>The client calls for its users.</summary>
+    Users = 1 << 2,
 
-    /// <summary>A user signs the call, hands it to the server's relay, and verifies the receipt.</summary>
-    Signer,
-    SignerOverHttp,
+    /// <summary>A second key reads a balance ten times a second.</summary>
+    LightClient = 1 << 3,
+    Events = 1 << 4,
+    History = 1 << 5,
+    Index = 1 << 6,
+    Projection = 1 << 7,
+
+    /// <summary>A second key pays too, with as many callers.</summary>
+    BusyClient = 1 << 8,
+
+    /// <summary>One user adds up many balances once a second.</summary>
+    SlowReports = 1 << 9,
+
+    /// <summary>A user signs the call, hands it to the client's relay, and verifies the receipt.</summary>
+    Signed = 1 << 10,
+
+    /// <summary>Signed calls reach the relay over HTTP.</summary>
+    Http = 1 << 11,
+
+    /// <summary>What the guides prescribe for an application.</summary>
+    AsDeployed = Ledger | CallIds | LightClient,
+
+    /// <summary>The features that depend on the class of the accounts.</summary>
+    OfAccounts = Events | History | Index | Projection,
+    All = AsDeployed | Users | OfAccounts,
 }
 
 /// <summary>One run that a report asks of the load process. Keys are numbered from 0, and values have 100 bytes.</summary>
@@ -52,7 +78,19 @@ internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
     /// <summary>The file in the client's folder that has the key of that domain's role authority.</summary>
     public const string AuthorityKey = "authority.pem";
 
-    public CallerKind Caller { get; init; }
+    public Features Features { get; init; }
+
+    /// <summary>The number of users, if the features have any.</summary>
+    public int Users { get; init; } = 1000;
+
+    /// <summary>If above 0, the callers make exactly this many payments, however long that takes.</summary>
+    public long Calls { get; init; }
+
+    /// <summary>If above 0, this many payments a second arrive at random times, instead of coming from callers.</summary>
+    public double Rate { get; init; }
+
+    /// <summary>How many reads of a balance arrive a second, at random times among the payments.</summary>
+    public double ReadRate { get; init; }
 
     /// <summary>The number of the first key that a fill writes.</summary>
     public long FirstKey { get; init; }
@@ -87,4 +125,6 @@ internal sealed record Workload(WorkloadKind Kind, int Callers, long Keys)
     /// <param name="inBulk">Whether to send 1,000 keys in a request, which costs the client less. Not for etcd.</param>
     public static Workload Fill(int callers, long firstKey, long keys, bool inBulk = false) =>
         new(inBulk ? WorkloadKind.BulkFill : WorkloadKind.Fill, callers, keys) { FirstKey = firstKey };
+
+    public bool Has(Features features) => Features.HasFlag(features);
 }

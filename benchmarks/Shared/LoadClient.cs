@@ -6,14 +6,20 @@ internal static class LoadClient
     private static readonly TimeSpan Timeout = TimeSpan.FromMinutes(2);
 
     /// <param name="where">A client folder, or the address of a silo.</param>
-    public static Task<PbftClient> ConnectAsync(string where) =>
+    /// <param name="keyFile">The client's key; by default the one in the folder.</param>
+    public static Task<PbftClient> ConnectAsync(string where, string? keyFile = null) =>
 #if BEFORE_RC3
-        PbftClient.ConnectAsync(where, new() { RequestTimeout = Timeout });
+        PbftClient.ConnectAsync(where, new() { KeyFile = keyFile, RequestTimeout = Timeout });
 #else
         PbftClient.ConnectAsync(
-            Directory.Exists(where)
-                ? new() { Folder = where, RequestTimeout = Timeout }
-                : new() { Endpoint = where, RequestTimeout = Timeout }
+            new()
+            {
+                Folder = Directory.Exists(where) ? where : null,
+                Endpoint = Directory.Exists(where) ? null : where,
+                KeyFile = keyFile,
+                RequestTimeout = Timeout,
+                MaxWaitingCalls = 1_000_000, // an open loop's excess should show as latency
+            }
         );
 #endif
 }

@@ -2,10 +2,13 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Benchmarks;
 
-/// <summary>Generates load in a closed loop: each caller begins its next call when its previous call returns.</summary>
+/// <summary>
+/// Generates load. In a closed loop, each caller begins its next call when its previous call returns. In an open loop,
+/// calls are offered on a schedule, however many are still unanswered.
+/// </summary>
 /// <remarks>
-/// A run waits for the calls in flight before it ends. If a call throws, all callers stop, and the run throws that
-/// exception: a rate that includes failures would be meaningless.
+/// A run waits for the calls in flight before it ends. If a call throws, the run throws that exception, because
+/// a rate that includes failures would be meaningless.
 /// </remarks>
 internal static class LoadGenerator
 {
@@ -34,6 +37,42 @@ internal static class LoadGenerator
             var index = Interlocked.Increment(ref lastIndex);
             return index < calls ? call(index) : null;
         });
+    }
+
+    /// <summary>Offers <paramref name="rate"/> calls a second, at equal intervals.</summary>
+    public static Task<Measurement> OfferEvenlyAsync(double rate, TimeSpan duration, Func<Task> call) =>
+        OfferAsync(() => 1 / rate, duration, call);
+
+    /// <summary>Offers <paramref name="rate"/> calls a second on average, as a Poisson process.</summary>
+    public static Task<Measurement> OfferRandomlyAsync(double rate, TimeSpan duration, Func<Task> call) =>
+        OfferAsync(() => -Math.Log(1 - Random.Shared.NextDouble()) / rate, duration, call);
+
+    /// <remarks>A latency counts from the call's scheduled time, so a late generator hides no delay.</remarks>
+    private static async Task<Measurement> OfferAsync(Func<double> secondsToNext, TimeSpan duration, Func<Task> call)
+    {
+        List<Task<TimeSpan>> calls = [];
+        var clock = Stopwatch.StartNew();
+
+        // A sleeping thread wakes within a millisecond, whereas Task.Delay follows the kernel's coarse clock.
+        await Task.Factory.StartNew(BeginCalls, default, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        var latencies = await Task.WhenAll(calls);
+        return Measurement.Of(latencies, clock.Elapsed > duration ? clock.Elapsed : duration);
+
+        void BeginCalls()
+        {
+            for (var due = TimeSpan.Zero; due < duration; due += TimeSpan.FromSeconds(secondsToNext()))
+            {
+                if ((due - clock.Elapsed).TotalMilliseconds is > 0 and var wait)
+                    Thread.Sleep((int)Math.Ceiling(wait));
+                calls.Add(TimeAsync(due));
+            }
+        }
+
+        async Task<TimeSpan> TimeAsync(TimeSpan due)
+        {
+            await call();
+            return clock.Elapsed - due;
+        }
     }
 
     /// <param name="tryBeginCall">Gets the caller's index and the elapsed time. Returns null to stop that caller.</param>

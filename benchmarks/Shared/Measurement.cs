@@ -7,6 +7,18 @@ namespace OrleansPbft.Benchmarks;
 /// <param name="Slowest">The highest latency, in seconds.</param>
 internal sealed record Measurement(double Rate, double Median, double P99, double Slowest)
 {
+    /// <summary>The number of measured calls in a single run.</summary>
+    public long Calls { get; init; }
+
+    /// <summary>The calls of another kind or client in the same run; null if there were none.</summary>
+    public Measurement? Others { get; init; }
+
+    /// <summary>How far a projection was behind when the calls ended, in seconds.</summary>
+    public double Lag { get; init; }
+
+    /// <summary>The seconds after the last call until its subscriber and projection had caught up.</summary>
+    public double CatchUp { get; init; }
+
     /// <summary>The processor time of an average server process for each call, in seconds; 0 if not measured.</summary>
     public double ProcessorTime { get; init; }
 
@@ -34,7 +46,7 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         TimeSpan[] sorted = [.. latencies.Order()];
         if (sorted is [])
             throw new InvalidOperationException("No call was measured. A run needs a caller, and some time or work.");
-        return new(sorted.Length / duration.TotalSeconds, Quantile(0.5), Quantile(0.99), Quantile(1));
+        return new(sorted.Length / duration.TotalSeconds, Quantile(0.5), Quantile(0.99), Quantile(1)) { Calls = sorted.Length };
 
         double Quantile(double fraction) => sorted[(int)(fraction * (sorted.Length - 1))].TotalSeconds;
     }
@@ -48,6 +60,9 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
             MedianOf(rounds.Select(static round => round.Slowest))
         )
         {
+            Others = rounds.First().Others is null ? null : MedianOf([.. rounds.Select(static round => round.Others!)]),
+            Lag = MedianOf(rounds.Select(static round => round.Lag)),
+            CatchUp = MedianOf(rounds.Select(static round => round.CatchUp)),
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
             ClientTime = MedianOf(rounds.Select(static round => round.ClientTime)),
             NodeThreadTime = MedianOf(rounds.Select(static round => round.NodeThreadTime)),

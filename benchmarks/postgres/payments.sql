@@ -3,6 +3,7 @@ create table accounts (id int primary key, balance bigint not null default 0);
 create table tellers (like accounts including all);
 create table branches (like accounts including all);
 create table history (account int, teller int, amount int, at timestamptz);
+create table calls (id uuid primary key, result bigint, at timestamptz); -- a repeated id rolls its payment back
 
 insert into accounts select generate_series(0, :keys - 1);
 insert into tellers select generate_series(0, 999);

@@ -40,7 +40,7 @@ public sealed class LoadGeneratorTests
         var latencies = Enumerable.Range(1, 200).Reverse().Select(static seconds => TimeSpan.FromSeconds(seconds));
 
         Assert.Equal(
-            new(Rate: 0.5, Median: 100, P99: 198, Slowest: 200),
+            new(Rate: 0.5, Median: 100, P99: 198, Slowest: 200) { Calls = 200 },
             Measurement.Of(latencies, TimeSpan.FromSeconds(400))
         );
     }

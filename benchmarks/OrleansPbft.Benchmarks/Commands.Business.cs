@@ -1,0 +1,193 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+
+namespace OrleansPbft.Benchmarks;
+
+// The commands that measure the grains of OrleansPbft.Business.
+internal static partial class Commands
+{
+    private static readonly Option<int> Accounts = Positive("--accounts", "The number of accounts.", 100_000);
+
+    private static Command Business()
+    {
+        var rows = new Argument<BusinessRow[]>("rows")
+        {
+            Description = "The rows to measure, such as Pay:64 for 64 callers, or Pay for 1, 64 and 512 callers.",
+            DefaultValueFactory = _ => BusinessRow.Defaults,
+            CustomParser = ParseRows,
+        };
+        var schedule = new ScheduleOptions();
+        var plain = new Option<bool>("--plain") { Description = "Leave out the ledger, the ids and the second key." };
+        var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
+        var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
+        var distant = new Option<bool>("--distant")
+        {
+            Description = "Delay each message by 40 ms. Implies --no-postgres.",
+        };
+        var plot = Optional("--plot", "The file for the plot.", "artifacts/business.svg");
+        var command = Define(
+            "business",
+            "Business transactions on grains, compared with the baseline and PostgreSQL.",
+            [schedule.RoundCount, .. schedule.Common, plain, noBaseline, noPostgres, distant, plot],
+            parsed =>
+                BusinessReport.RunAsync(
+                    new()
+                    {
+                        Rows = parsed.GetRequiredValue(rows),
+                        Schedule = schedule.Read(parsed, parsed.GetValue(plain) ? Features.None : Features.AsDeployed),
+                        HasBaseline = !parsed.GetValue(noBaseline),
+                        HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
+                        Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
+                        PlotPath = parsed.GetRequiredValue(plot),
+                    }
+                )
+        );
+        command.Add(rows);
+        return command;
+    }
+
+    private static BusinessRow[] ParseRows(ArgumentResult result)
+    {
+        List<BusinessRow> rows = [];
+        foreach (var token in result.Tokens)
+        {
+            if (BusinessRow.Parse(token.Value) is { } parsed)
+                rows.AddRange(parsed);
+            else
+                result.AddError(
+                    $"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'."
+                );
+        }
+
+        return [.. rows];
+    }
+
+    private static Command EachFeature()
+    {
+        var chosen = new Argument<Features[]>("rows")
+        {
+            Description = "The rows to measure, such as History, All or Ledger,CallIds.",
+            HelpName = "rows",
+            DefaultValueFactory = _ => [.. FeatureReport.EachFeature.Skip(1).Select(static row => row.Features)],
+        };
+        var noPlain = new Option<bool>("--no-plain") { Description = "Leave out the plain payments and the ratios." };
+        var schedule = new ScheduleOptions();
+        var command = Define(
+            "features",
+            "Payments with each feature alone and with all together, compared with plain payments.",
+            [schedule.Callers, schedule.RoundCount, .. schedule.Common, noPlain],
+            parsed =>
+            {
+                Features[] plain = parsed.GetValue(noPlain) ? [] : [Features.None];
+                var rows = plain.Union(parsed.GetRequiredValue(chosen)).Select(RowOf);
+                return FeatureReport.RunAsync([.. rows], schedule.Read(parsed));
+            }
+        );
+        command.Add(chosen);
+        return command;
+
+        static FeatureRow RowOf(Features features) =>
+            Array.Find(FeatureReport.EachFeature, row => row.Features == features) ?? new($"{features}", features);
+    }
+
+    private static Command Shares()
+    {
+        var schedule = new ScheduleOptions();
+        return Define(
+            "shares",
+            "A busy client beside a light one, beside a busy one, and with one user's slow reports.",
+            [schedule.Callers, schedule.RoundCount, .. schedule.Common],
+            parsed => FeatureReport.RunAsync(FeatureReport.Shares, schedule.Read(parsed))
+        );
+    }
+
+    private static Command Signed()
+    {
+        var options = new ScheduleOptions(callers: 64, seconds: 4, warmUp: 12);
+        return Define(
+            "signed",
+            "Payments that users sign, with verified receipts, compared with ForUser. Each caller is a user.",
+            [options.Callers, options.RoundCount, .. options.Common],
+            parsed =>
+            {
+                var schedule = options.Read(parsed);
+                var payments = schedule.Payments with { Users = schedule.Payments.Callers };
+                return FeatureReport.RunAsync(FeatureReport.Signed, schedule with { Payments = payments });
+            }
+        );
+    }
+
+    private static Command Latency()
+    {
+        var rates = PositiveList(
+            "--rates",
+            "The offered calls a second. The first rate that saturates the cluster is the last.",
+            [50, 250, 500, 1000, 1500, 2000, 2500, 3000, 4000, 5000, 6000, 8000]
+        );
+        var plot = Optional("--plot", "The file for the plot.", "artifacts/latency.svg");
+        var schedule = new ScheduleOptions(seconds: 20, warmUp: 10);
+        return Define(
+            "latency",
+            "Latency against the offered rate, as deployed, with payments and reads that arrive at random times.",
+            [rates, .. schedule.Common, plot],
+            parsed =>
+                DeployedReport.MeasureLatencyAsync(schedule.Read(parsed), parsed.GetRequiredValue(rates), parsed.GetRequiredValue(plot))
+        );
+    }
+
+    private static Command Endurance()
+    {
+        var retention = Positive("--retention", "The seconds for which call ids are kept.", 120);
+        var ledger = Positive("--ledger", "The ledger's size, in MiB.", BusinessCluster.DeployedLedgerMiB);
+        var schedule = new ScheduleOptions(rounds: 30, seconds: 60, warmUp: 10);
+        return Define(
+            "endurance",
+            "Half an hour of payments as deployed, with ids that expire and a ledger that is pruned.",
+            [schedule.Callers, schedule.RoundCount, .. schedule.Common, retention, ledger],
+            parsed =>
+                DeployedReport.MeasureEnduranceAsync(schedule.Read(parsed), parsed.GetValue(retention), parsed.GetValue(ledger))
+        );
+    }
+
+    private static Command EqualWork()
+    {
+        var callers = new ScheduleOptions().Callers;
+        var calls = Positive("--calls", "The number of payments.", 160_000);
+        return Define(
+            "peak-memory",
+            "Each silo's peak memory, compared with the baseline's after equally many payments with a ledger and ids.",
+            [callers, Accounts, calls],
+            parsed =>
+                DeployedReport.ComparePeakMemoryAsync(parsed.GetValue(callers), parsed.GetValue(Accounts), parsed.GetValue(calls))
+        );
+    }
+
+    /// <summary>The options for a <see cref="Schedule"/>, with one command's defaults.</summary>
+    private sealed class ScheduleOptions(int callers = 512, int rounds = 5, int seconds = 10, int warmUp = 7)
+    {
+        private readonly Option<int> _seconds = Positive("--seconds", "The duration of a turn.", seconds);
+        private readonly Option<int> _warmUp = Positive(
+            "--warm-up",
+            "The seconds of warm-up for each kind of call. A federation's first kind gets five times as long.",
+            warmUp
+        );
+
+        public Option<int> Callers { get; } = Positive("--callers", "The number of concurrent callers.", callers);
+
+        public Option<int> RoundCount { get; } = Positive("--rounds", "The number of rounds.", rounds);
+
+        /// <summary>The options that all commands have.</summary>
+        public Option[] Common => [_seconds, _warmUp, Accounts];
+
+        public Schedule Read(ParseResult parsed, Features features = Features.AsDeployed) =>
+            new(
+                new(WorkloadKind.Pay, parsed.GetValue(Callers), parsed.GetValue(Accounts))
+                {
+                    Duration = TimeSpan.FromSeconds(parsed.GetValue(_seconds)),
+                    Features = features,
+                },
+                parsed.GetValue(RoundCount),
+                TimeSpan.FromSeconds(parsed.GetValue(_warmUp))
+            );
+    }
+}

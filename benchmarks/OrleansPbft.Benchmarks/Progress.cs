@@ -1,0 +1,11 @@
+using System.Diagnostics;
+
+namespace OrleansPbft.Benchmarks;
+
+/// <summary>Says on standard error what a report is doing, so that standard output has only its results.</summary>
+internal static class Progress
+{
+    private static readonly Stopwatch Clock = Stopwatch.StartNew();
+
+    public static void Report(string step) => Console.Error.WriteLine($"{Clock.Elapsed.TotalSeconds, 5:F0} s  {step}");
+}
