@@ -113,7 +113,7 @@ internal sealed class BusinessReport : IDisposable
             var measured = turn.Contender == Contender.Postgres
                 ? await _postgres!.MeasureAsync(calls)
                 : await _federations[turn.Contender].Load.MeasureAsync(calls, untilSettled: true);
-            Progress.Report($"  {kind}:{turn.Callers}, {turn.Contender}: {measured.Rate:N0} a second");
+            Progress.Report($"{kind}:{turn.Callers}, {turn.Contender}", measured);
             return measured;
         });
         foreach (var row in rows)
@@ -188,14 +188,15 @@ internal sealed class BusinessReport : IDisposable
     private void PrintCosts()
     {
         Console.WriteLine("\nWhat one call costs an average replica, in this checkout and the baseline:");
-        MarkdownTable.PrintHead("work", "processor time, µs", "bytes sent", "bytes to disk");
+        MarkdownTable.PrintHead("work", "processor time, µs", "bytes sent", "bytes to disk", "and the client, µs");
         foreach (var (title, current, baseline, _) in _results)
         {
             MarkdownTable.PrintRow(
                 title,
                 Cell([current, baseline], static median => $"{1e6 * median.ProcessorTime:N0}"),
                 Cell([current, baseline], static median => $"{median.SentBytes:N0}"),
-                Cell([current, baseline], static median => $"{median.WrittenBytes:N0}")
+                Cell([current, baseline], static median => $"{median.WrittenBytes:N0}"),
+                Cell([current, baseline], static median => $"{1e6 * median.ClientTime:N0}")
             );
         }
     }

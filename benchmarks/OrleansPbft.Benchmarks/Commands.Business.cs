@@ -122,10 +122,10 @@ internal static partial class Commands
         var rates = PositiveList(
             "--rates",
             "The offered calls a second. The first rate that saturates the cluster is the last.",
-            [50, 250, 500, 1000, 1500, 2000, 2500, 3000, 4000, 5000, 6000, 8000]
+            [50, 250, 500, 1000, 2000, 3000, 4000, 5000, 6000, 8000]
         );
         var plot = Optional("--plot", "The file for the plot.", "artifacts/latency.svg");
-        var schedule = new ScheduleOptions(seconds: 20, warmUp: 10);
+        var schedule = new ScheduleOptions(seconds: 15, warmUp: 10);
         return Define(
             "latency",
             "Latency against the offered rate, as deployed, with payments and reads that arrive at random times.",
@@ -152,7 +152,7 @@ internal static partial class Commands
     private static Command EqualWork()
     {
         var callers = new ScheduleOptions().Callers;
-        var calls = Positive("--calls", "The number of payments.", 160_000);
+        var calls = Positive("--calls", "The number of payments.", 100_000);
         return Define(
             "peak-memory",
             "Each silo's peak memory, compared with the baseline's after equally many payments with a ledger and ids.",

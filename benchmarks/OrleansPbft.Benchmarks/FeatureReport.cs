@@ -61,7 +61,7 @@ internal static class FeatureReport
         var results = await Turns.TakeAsync(rows, schedule.Rounds, async row =>
         {
             var measured = await ClusterOf(row).Load.MeasureAsync(CallsOf(row), untilSettled: true);
-            Progress.Report($"  {row.Title}: {measured.Rate:N0} a second");
+            Progress.Report(row.Title, measured);
             return measured;
         });
         Print(rows, results);
@@ -102,18 +102,16 @@ internal static class FeatureReport
                 $"{1e6 * median.ProcessorTime:N0}",
                 $"{1e6 * median.ClientTime:N0}",
                 $"{median.SentBytes:N0}",
-                string.Join("; ", DescribeOthers(row.Features, median))
+                string.Join("; ", DescribeOthers(median))
             );
         }
     }
 
-    private static IEnumerable<string> DescribeOthers(Features features, Measurement median)
+    private static IEnumerable<string> DescribeOthers(Measurement median)
     {
         if (median.Others is { } others)
             yield return $"{others.Rate:N0} a second, median {1000 * others.Median:N0} ms";
-        if (features.HasFlag(Features.Projection))
-            yield return $"lag {median.Lag:N1} s";
-        if (features.HasFlag(Features.Projection) || features.HasFlag(Features.Events))
+        if (median.CatchUp > 0)
             yield return $"caught up after {median.CatchUp:N1} s";
     }
 }

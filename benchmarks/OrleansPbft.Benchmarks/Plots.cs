@@ -86,7 +86,7 @@ internal static class Plots
         Add("reads, median", points.Select(static point => point.Reads.Median), Orange, LinePattern.Solid);
         plot.Axes.AutoScale();
         plot.Axes.SetLimitsX(0, 1.05 * points[^1].Rate);
-        plot.ShowLegend(Alignment.LowerRight);
+        plot.ShowLegend(Edge.Right);
         plot.SaveSvg(path, 800, 400);
 
         void Add(string name, IEnumerable<double> seconds, Color colour, LinePattern pattern)

@@ -8,4 +8,7 @@ internal static class Progress
     private static readonly Stopwatch Clock = Stopwatch.StartNew();
 
     public static void Report(string step) => Console.Error.WriteLine($"{Clock.Elapsed.TotalSeconds, 5:F0} s  {step}");
+
+    public static void Report(string turn, Measurement measured) =>
+        Report($"  {turn}: {measured.Calls:N0} calls, {measured.Rate:N0} a second");
 }

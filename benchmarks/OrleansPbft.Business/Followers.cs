@@ -1,6 +1,6 @@
+using System.Diagnostics;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
-using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Benchmarks;
 
@@ -24,13 +24,14 @@ internal static class Followers<TAccount>
         using var stop = new CancellationTokenSource();
         var watching = Task.Run(CountAsync);
         var measured = await pay();
+        var catchUp = Stopwatch.StartNew();
         stop.CancelAfter(CatchUpTimeout);
         while (Volatile.Read(ref events) < load.Payments && !watching.IsCompleted)
             await Task.Delay(10);
         await stop.CancelAsync();
         await watching;
         Audit.Expect("count and amount of the events", (load.Payments, load.AmountPaid), (events, amount));
-        return measured;
+        return measured.WithCatchUp(catchUp.Elapsed);
 
         async Task CountAsync()
         {
@@ -49,7 +50,7 @@ internal static class Followers<TAccount>
         }
     }
 
-    /// <summary>Throws unless the balances in SQLite add up. Adds the projection's lag to the measurement.</summary>
+    /// <summary>Throws unless the balances in SQLite add up.</summary>
     public static async Task<Measurement> ProjectAsync(Clients clients, PaymentLoad load, Func<Task<Measurement>> pay)
     {
         var client = await clients.GetAsync("projection");
@@ -69,14 +70,13 @@ internal static class Followers<TAccount>
         await CatchUpAsync();
 
         var measured = await pay();
-        var health = await ((IHealthCheck)projection).CheckHealthAsync(
-            new() { Registration = new("projection", projection, failureStatus: null, tags: null) }
-        );
+        var catchUp = Stopwatch.StartNew();
         await CatchUpAsync();
+        catchUp.Stop();
         await host.StopAsync();
         var sum = await tables.Accounts.SumAsync(static row => row.Cents);
         Audit.Expect("sum of the projected balances", load.TotalBalance, sum);
-        return measured with { Lag = (double)health.Data["lagSeconds"] };
+        return measured.WithCatchUp(catchUp.Elapsed);
 
         async Task CatchUpAsync()
         {

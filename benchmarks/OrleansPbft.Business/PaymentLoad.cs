@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using OrleansPbft.Benchmarks;
 
 namespace OrleansPbft.Business;
@@ -73,25 +72,16 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
         );
     }
 
-    public override async Task<Measurement> PayAsync(Workload workload)
+    public override Task<Measurement> PayAsync(Workload workload)
     {
-        var sinceLastPayment = new Stopwatch();
-        var measured = await (
-            workload.Has(Features.Projection) ? Followers<TAccount>.ProjectAsync(clients, this, WatchAsync) : WatchAsync()
-        );
-        return measured with { CatchUp = sinceLastPayment.Elapsed.TotalSeconds };
+        return workload.Has(Features.Projection) ? Followers<TAccount>.ProjectAsync(clients, this, WatchAsync) : WatchAsync();
 
         async Task<Measurement> WatchAsync() =>
             workload.Has(Features.Events)
                 ? await Followers<TAccount>.WatchAsync(await clients.GetAsync("subscriber"), this, CallAsync)
                 : await CallAsync();
 
-        async Task<Measurement> CallAsync()
-        {
-            var payments = await RunAllCallersAsync(workload);
-            sinceLastPayment.Start();
-            return payments;
-        }
+        Task<Measurement> CallAsync() => RunAllCallersAsync(workload);
     }
 
     public override async Task AuditAsync(Features features)

@@ -13,9 +13,6 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The calls of another kind or client in the same run; null if there were none.</summary>
     public Measurement? Others { get; init; }
 
-    /// <summary>How far a projection was behind when the calls ended, in seconds.</summary>
-    public double Lag { get; init; }
-
     /// <summary>The seconds after the last call until its subscriber and projection had caught up.</summary>
     public double CatchUp { get; init; }
 
@@ -40,6 +37,10 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The bytes that an average server process writes to disk for each call; 0 if not measured.</summary>
     public double WrittenBytes { get; init; }
 
+    /// <summary>Counts this time too, so that a follower cannot raise the rate by falling behind.</summary>
+    public Measurement WithCatchUp(TimeSpan time) =>
+        this with { Rate = Calls / ((Calls / Rate) + time.TotalSeconds), CatchUp = CatchUp + time.TotalSeconds };
+
     /// <summary>Summarizes the calls that returned within <paramref name="duration"/>.</summary>
     public static Measurement Of(IEnumerable<TimeSpan> latencies, TimeSpan duration)
     {
@@ -61,7 +62,6 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         )
         {
             Others = rounds.First().Others is null ? null : MedianOf([.. rounds.Select(static round => round.Others!)]),
-            Lag = MedianOf(rounds.Select(static round => round.Lag)),
             CatchUp = MedianOf(rounds.Select(static round => round.CatchUp)),
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
             ClientTime = MedianOf(rounds.Select(static round => round.ClientTime)),
