@@ -39,8 +39,6 @@ internal sealed class BusinessReport : IDisposable
 
     private Schedule Schedule => _options.Schedule;
 
-    private bool IsDeployed => Schedule.Payments.Has(Features.AsDeployed);
-
     /// <summary>Prints the tables and draws the plot. Throws if a call fails, or if a system's data is wrong.</summary>
     public static async Task RunAsync(BusinessOptions options)
     {
@@ -59,7 +57,7 @@ internal sealed class BusinessReport : IDisposable
     {
         var postgres = _postgres is null ? "PostgreSQL" : await _postgres.StartAsync();
         foreach (var federation in _federations.Values)
-            await federation.StartAsync(IsDeployed ? BusinessCluster.DeployedLedgerMiB : 0);
+            await federation.StartAsync(Schedule.Payments.Has(Features.Ledger) ? BusinessCluster.DeployedLedgerMiB : 0);
 
         PrintSpeedHead(postgres);
         foreach (var rows in _options.Rows.Distinct().GroupBy(static row => row.Kind))
@@ -77,13 +75,19 @@ internal sealed class BusinessReport : IDisposable
 
     private Workload CallsOf(WorkloadKind kind, int callers) =>
         kind == WorkloadKind.Pay
-            ? Schedule.Payments with { Callers = callers }
-            : new(kind, callers, kind == WorkloadKind.NewOrder ? Items : Orders) { Duration = Schedule.Payments.Duration };
+            ? Schedule.Payments with
+            {
+                Callers = callers,
+            }
+            : new(kind, callers, kind == WorkloadKind.NewOrder ? Items : Orders)
+            {
+                Duration = Schedule.Payments.Duration,
+            };
 
     private string NameOf(WorkloadKind kind) =>
         kind switch
         {
-            WorkloadKind.Pay when IsDeployed => "pay as deployed",
+            WorkloadKind.Pay when Schedule.Payments.Features == Features.AsDeployed => "pay as deployed",
             WorkloadKind.NewOrder => "new order",
             _ => kind.ToString().ToLowerInvariant(),
         };
@@ -110,9 +114,10 @@ internal sealed class BusinessReport : IDisposable
         var rounds = await Turns.TakeAsync(turns, Schedule.Rounds, async turn =>
         {
             var calls = CallsOf(kind, turn.Callers);
-            var measured = turn.Contender == Contender.Postgres
-                ? await _postgres!.MeasureAsync(calls)
-                : await _federations[turn.Contender].Load.MeasureAsync(calls, untilSettled: true);
+            var measured =
+                turn.Contender == Contender.Postgres
+                    ? await _postgres!.MeasureAsync(calls)
+                    : await _federations[turn.Contender].Load.MeasureAsync(calls, untilSettled: true);
             Progress.Report($"{kind}:{turn.Callers}, {turn.Contender}", measured);
             return measured;
         });
@@ -150,7 +155,7 @@ internal sealed class BusinessReport : IDisposable
         Console.WriteLine(
             $"The figures in a cell are those of this checkout, the baseline and {postgres}. Each is the median of "
                 + $"{Schedule.Rounds} rounds of {Schedule.Payments.Duration.TotalSeconds} s, "
- + "and a ratio has the range of the rounds."
+                + "and a ratio has the range of the rounds."
         );
         MarkdownTable.PrintHead(
             "work",

@@ -17,7 +17,12 @@ internal static partial class Commands
             CustomParser = ParseRows,
         };
         var schedule = new ScheduleOptions();
-        var plain = new Option<bool>("--plain") { Description = "Leave out the ledger, the ids and the second key." };
+        var features = Optional(
+            "--features",
+            "What is added to plain payments, such as None or Ledger,CallIds.",
+            Features.AsDeployed
+        );
+        features.HelpName = "features";
         var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
         var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
         var distant = new Option<bool>("--distant")
@@ -28,13 +33,13 @@ internal static partial class Commands
         var command = Define(
             "business",
             "Business transactions on grains, compared with the baseline and PostgreSQL.",
-            [schedule.RoundCount, .. schedule.Common, plain, noBaseline, noPostgres, distant, plot],
+            [schedule.RoundCount, .. schedule.Common, features, noBaseline, noPostgres, distant, plot],
             parsed =>
                 BusinessReport.RunAsync(
                     new()
                     {
                         Rows = parsed.GetRequiredValue(rows),
-                        Schedule = schedule.Read(parsed, parsed.GetValue(plain) ? Features.None : Features.AsDeployed),
+                        Schedule = schedule.Read(parsed, parsed.GetValue(features)),
                         HasBaseline = !parsed.GetValue(noBaseline),
                         HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
                         Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
@@ -131,7 +136,11 @@ internal static partial class Commands
             "Latency against the offered rate, as deployed, with payments and reads that arrive at random times.",
             [rates, .. schedule.Common, plot],
             parsed =>
-                DeployedReport.MeasureLatencyAsync(schedule.Read(parsed), parsed.GetRequiredValue(rates), parsed.GetRequiredValue(plot))
+                DeployedReport.MeasureLatencyAsync(
+                    schedule.Read(parsed),
+                    parsed.GetRequiredValue(rates),
+                    parsed.GetRequiredValue(plot)
+                )
         );
     }
 
@@ -145,7 +154,11 @@ internal static partial class Commands
             "Half an hour of payments as deployed, with ids that expire and a ledger that is pruned.",
             [schedule.Callers, schedule.RoundCount, .. schedule.Common, retention, ledger],
             parsed =>
-                DeployedReport.MeasureEnduranceAsync(schedule.Read(parsed), parsed.GetValue(retention), parsed.GetValue(ledger))
+                DeployedReport.MeasureEnduranceAsync(
+                    schedule.Read(parsed),
+                    parsed.GetValue(retention),
+                    parsed.GetValue(ledger)
+                )
         );
     }
 
@@ -158,7 +171,11 @@ internal static partial class Commands
             "Each silo's peak memory, compared with the baseline's after equally many payments with a ledger and ids.",
             [callers, Accounts, calls],
             parsed =>
-                DeployedReport.ComparePeakMemoryAsync(parsed.GetValue(callers), parsed.GetValue(Accounts), parsed.GetValue(calls))
+                DeployedReport.ComparePeakMemoryAsync(
+                    parsed.GetValue(callers),
+                    parsed.GetValue(Accounts),
+                    parsed.GetValue(calls)
+                )
         );
     }
 

@@ -22,7 +22,11 @@ internal static class DeployedReport
         foreach (var rate in rates.Order())
         {
             var payments = await cluster.Load.RunAsync(
-                schedule.Payments with { Rate = (1 - ReadShare) * rate, ReadRate = ReadShare * rate }
+                schedule.Payments with
+                {
+                    Rate = (1 - ReadShare) * rate,
+                    ReadRate = ReadShare * rate,
+                }
             );
             var reads = payments.Others!;
             points.Add((rate, payments, reads));

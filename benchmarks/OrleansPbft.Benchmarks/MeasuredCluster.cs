@@ -209,8 +209,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         _http.Dispose();
     }
 
-    private double[] ReadMiB(Func<Process, long> bytesOf) =>
-        Array.ConvertAll(_silos, silo =>
+    private double[] ReadMiB(Func<Process, long> bytesOf) => Array.ConvertAll(_silos, silo =>
         {
             silo!.Refresh();
             return bytesOf(silo) / 1048576.0;

@@ -91,7 +91,9 @@ internal static class Plots
 
         void Add(string name, IEnumerable<double> seconds, Color colour, LinePattern pattern)
         {
-            var places = points.Zip(seconds, (point, latency) => new Coordinates(point.Rate, Math.Log10(1000 * latency)));
+            var places = points.Zip(seconds, (point, latency) =>
+                new Coordinates(point.Rate, Math.Log10(1000 * latency))
+            );
             var line = plot.Add.Scatter(places.ToArray(), colour);
             line.LegendText = name;
             line.LinePattern = pattern;

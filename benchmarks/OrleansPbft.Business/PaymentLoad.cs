@@ -18,7 +18,7 @@ internal abstract class PaymentLoad(int accounts)
     public long TotalBalance => Accounts.Sum(static account => account.Balance);
 
     protected (long Balance, long Payments)[] Accounts { get; } =
-        [.. Enumerable.Range(0, accounts).Select(static key => (AccountBase.OpeningBalanceOf(key), 0L))];
+    [.. Enumerable.Range(0, accounts).Select(static key => (AccountBase.OpeningBalanceOf(key), 0L))];
 
     public static PaymentLoad For(Features features, Clients clients, int accounts) =>
         features switch
@@ -74,7 +74,9 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
 
     public override Task<Measurement> PayAsync(Workload workload)
     {
-        return workload.Has(Features.Projection) ? Followers<TAccount>.ProjectAsync(clients, this, WatchAsync) : WatchAsync();
+        return workload.Has(Features.Projection)
+            ? Followers<TAccount>.ProjectAsync(clients, this, WatchAsync)
+            : WatchAsync();
 
         async Task<Measurement> WatchAsync() =>
             workload.Has(Features.Events)
@@ -93,7 +95,9 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
         await Audit.ExpectSumAsync("balances of the accounts", TotalBalance, sums);
 
 #if !BEFORE_RC3
-        foreach (var (key, account) in Accounts.Index().OrderByDescending(static entry => entry.Item.Payments).Take(100))
+        foreach (
+            var (key, account) in Accounts.Index().OrderByDescending(static entry => entry.Item.Payments).Take(100)
+        )
         {
             if (features.HasFlag(Features.History))
             {
@@ -127,7 +131,9 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
         if (workload.Has(Features.SlowReports))
             runs.Add(LoadGenerator.OfferEvenlyAsync(rate: 1, workload.Duration, () => ReportAsync(payers[0])));
         if (workload.ReadRate > 0)
-            runs.Add(LoadGenerator.OfferRandomlyAsync(workload.ReadRate, workload.Duration, () => ReadAsync(payers[0])));
+            runs.Add(
+                LoadGenerator.OfferRandomlyAsync(workload.ReadRate, workload.Duration, () => ReadAsync(payers[0]))
+            );
         var results = await Task.WhenAll(runs);
         return results[0] with { Others = results.Skip(1).LastOrDefault() };
     }

@@ -52,7 +52,7 @@ public interface IBank : IReplicatedGrain, IGrainWithIntegerKey
 
 public sealed record Posting(long Account, int Teller, int Amount, DateTime At);
 
-public abstract class AccountBase : ReplicatedGrain, IPayable
+public abstract class AccountBase : ReplicatedGrain, IPayable, IGrainWithIntegerKey
 {
     private long _cents;
 

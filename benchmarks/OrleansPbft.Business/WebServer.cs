@@ -59,10 +59,7 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
     }
 
     private IPbftClient SignIn(int user) =>
-        client.ForUser(
-            new(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, $"user-{user}")], "password")),
-            Domain
-        );
+        client.ForUser(new(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, $"user-{user}")], "password")), Domain);
 
     private IEnumerable<SigningClient> SignersOf(ICallRelay relay) =>
         _keys.Select(key => new SigningClient(key, client.Cluster, relay));

@@ -39,7 +39,11 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
 
     /// <summary>Counts this time too, so that a follower cannot raise the rate by falling behind.</summary>
     public Measurement WithCatchUp(TimeSpan time) =>
-        this with { Rate = Calls / ((Calls / Rate) + time.TotalSeconds), CatchUp = CatchUp + time.TotalSeconds };
+        this with
+        {
+            Rate = Calls / ((Calls / Rate) + time.TotalSeconds),
+            CatchUp = CatchUp + time.TotalSeconds,
+        };
 
     /// <summary>Summarizes the calls that returned within <paramref name="duration"/>.</summary>
     public static Measurement Of(IEnumerable<TimeSpan> latencies, TimeSpan duration)
@@ -47,7 +51,10 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
         TimeSpan[] sorted = [.. latencies.Order()];
         if (sorted is [])
             throw new InvalidOperationException("No call was measured. A run needs a caller, and some time or work.");
-        return new(sorted.Length / duration.TotalSeconds, Quantile(0.5), Quantile(0.99), Quantile(1)) { Calls = sorted.Length };
+        return new(sorted.Length / duration.TotalSeconds, Quantile(0.5), Quantile(0.99), Quantile(1))
+        {
+            Calls = sorted.Length,
+        };
 
         double Quantile(double fraction) => sorted[(int)(fraction * (sorted.Length - 1))].TotalSeconds;
     }
