@@ -1,9 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
-using OrleansPbft.Core.Tests;
-using OrleansPbft.Tests;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -17,24 +15,98 @@ public sealed class CallCostTests
 {
     private const int Calls = 64;
 
-    private static readonly ClientId Caller = new(1);
+    private CostedReplica Replica =>
+        field ??= new(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch), typeof(CostedOrder));
 
-    private readonly TestStorage _storage = new();
-    private readonly ReplicatedState _state;
-
-    public CallCostTests()
+    [Flags]
+    public enum Features
     {
-        var classes = new GrainClasses(
-            [typeof(CostedAccount), typeof(CostedBranch), typeof(CostedOrder)],
-            new ServiceCollection().BuildServiceProvider()
+        None = 0,
+        Ledger = 1,
+        CallIds = 2,
+        Users = 4,
+        SecondClient = 8,
+        Events = 16,
+        History = 32,
+        Index = 64,
+        Projection = 128,
+        All = 255,
+    }
+
+    /// <summary>The budgets are for one payment, with its share of one read of each other client.</summary>
+    [Theory]
+    [InlineData(Features.None, 1.2, 2.1, 0.02, 210, 10_300)]
+    [InlineData(Features.Ledger, 1.2, 2.1, 0.02, 210, 10_800)]
+    [InlineData(Features.CallIds, 3.3, 4.1, 1.1, 620, 21_700)]
+    [InlineData(Features.Users, 1.5, 2.1, 0.05, 210, 12_900)]
+    [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 10_300)]
+    [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 15_700)]
+    [InlineData(Features.History, 3.2, 4.1, 0.02, 390, 15_300)]
+    [InlineData(Features.Index, 3.3, 5.1, 0.03, 300, 12_200)]
+    [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 16_500)]
+    [InlineData(Features.All, 9, 10.4, 1.2, 1330, 46_000)]
+    public void A_payment_with_features_keeps_its_budgets(
+        Features features,
+        double rowsRead,
+        double rowsWritten,
+        double scans,
+        int outcomeBytes,
+        int allocatedBytes
+    )
+    {
+        const int Payments = 256;
+        const double Headroom = 1.15; // for code that the JIT compiler has not optimized yet, and for empty pools
+        var replica = new CostedReplica(features.HasFlag(Features.Ledger), AccountWith(features), typeof(CostedBranch));
+        replica.Write([
+            GrainCall.SetRoles($"{CostedReplica.Caller}", "server", []).Encode(),
+            GrainCall.AllowUsers($"{CostedReplica.Caller}", new("bank", ["customer"])).Encode(),
+        ]);
+        Prepare(round: 0)();
+        replica.Restart();
+        Prepare(round: 1)();
+        replica.Restart();
+
+        var cost = replica.Measure(Payments, Prepare(round: 2));
+
+        TestContext.Current.TestOutputHelper!.WriteLine($"{cost}");
+        Assert.True(
+            cost.RowsRead <= rowsRead
+                && cost.RowsWritten <= rowsWritten
+                && cost.Scans <= scans
+                && cost.OutcomeBytes <= outcomeBytes
+                && cost.AllocatedBytes <= Headroom * allocatedBytes,
+            $"{cost}"
         );
-        _state = new(
-            new() { Cluster = new(4) },
-            default,
-            _storage,
-            ReplicatedState.DefaultCacheBytes,
-            new ReplicatedGrainService(classes, new())
-        );
+        Assert.InRange(cost.RowsWritten, rowsWritten - 0.5, rowsWritten); // otherwise a feature was not at work
+
+        Action Prepare(int round)
+        {
+            var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100);
+            ReadOnlyMemory<byte>[] payments =
+            [
+                .. Enumerable
+                    .Range(0, Payments)
+                    .Select(account =>
+                        (
+                            pay with
+                            {
+                                Key = $"{account}",
+                                Id = features.HasFlag(Features.CallIds) ? $"{account:x16}{round:x16}" : null,
+                                User = features.HasFlag(Features.Users)
+                                    ? new($"user-{account}@bank", ["customer"])
+                                    : null,
+                            }
+                        ).Encode()
+                    ),
+            ];
+            var reads = ReadsWith(features, replica.Values);
+            return () =>
+            {
+                foreach (var request in payments.Chunk(Payments / 2))
+                    replica.Write(request);
+                Array.ForEach(reads, read => replica.Read([read], new(2)));
+            };
+        }
     }
 
     [Fact]
@@ -80,10 +152,29 @@ public sealed class CallCostTests
     private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count) =>
         [.. Enumerable.Range(first, count).Select(key => (call with { Key = $"{key}" }).Encode())];
 
-    private static void RequireDone(ReadOnlyMemory<byte> encoded)
+    private static Type AccountWith(Features features) =>
+        features switch
+        {
+            Features.Events => typeof(PublishingAccount),
+            Features.History => typeof(RecordedAccount),
+            Features.Index => typeof(IndexedAccount),
+            Features.Projection => typeof(ProjectedAccount),
+            Features.All => typeof(FullAccount),
+            _ => typeof(CostedAccount),
+        };
+
+    /// <summary>What the other clients read after the next batch.</summary>
+    private static byte[][] ReadsWith(Features features, ServiceState state)
     {
-        Assert.True(OperationResults.TryRead(encoded, out var results));
-        Assert.DoesNotContain(results, static result => result.Status != ExecutionStatus.Done);
+        const string Grain = nameof(CostedAccount);
+        var feed = new EventLog(state, EventLog.Changes).Latest;
+        (Features Feature, GrainCall Call)[] reads =
+        [
+            (Features.SecondClient, new(Grain, "1", nameof(ICostedAccount.GetBalance), [])),
+            (Features.Events, GrainCall.ReadEvents(Grain, key: null, new EventLog(state, Grain).Latest)),
+            (Features.Projection, GrainCall.ReadChanges([$"{Grain}/{GrainRecord.Fields}"], feed, feed)),
+        ];
+        return [.. reads.Where(read => features.HasFlag(read.Feature)).Select(static read => read.Call.Encode())];
     }
 
     /// <param name="rows">The rows that each call requests from the storage, whether or not they exist.</param>
@@ -98,17 +189,14 @@ public sealed class CallCostTests
     {
         for (var first = 0; first < 2 * Calls; first += 8)
             Write(ForKeys(call with { Call = "Open", Args = [] }, first, 8));
-        var stored = _state.TakeSnapshot();
-        Assert.True(_state.Store.Save(stored) && _state.Restore(stored));
+        Replica.Restart();
         run(ForKeys(call, 0, Calls));
         var operations = ForKeys(call, isWarm ? 0 : Calls, Calls);
-        _storage.Reads = 0;
-        var before = GC.GetAllocatedBytesForCurrentThread();
 
-        run(operations);
+        var cost = Replica.Measure(Calls, () => run(operations));
 
-        var bytes = (GC.GetAllocatedBytesForCurrentThread() - before) / Calls;
-        var reads = Math.Round((double)_storage.Reads / Calls, 1);
+        var bytes = cost.AllocatedBytes;
+        var reads = Math.Round(cost.RowsRead, 1);
         // The expected bytes are those of code that the JIT compiler has not optimized yet, which boxes more values.
         Assert.True(
             Math.Abs(reads - rows) < 0.05 && (double)bytes / allocated is >= 0.7 and <= 1.1,
@@ -116,23 +204,9 @@ public sealed class CallCostTests
         );
     }
 
-    private void Write(ReadOnlyMemory<byte>[] operations)
-    {
-        var sequence = _state.LastExecuted.Next;
-        var session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1);
-        var request = new Core.Request(new(Caller, session, sequence.Value), [.. operations], new byte[1]);
-        var trial = Drafts.Try(_state, BatchEncoding.Encode(new(1), [request]), default);
-        var batch = Drafts.Decide(trial);
-        _state.Execute(sequence, batch, default, default, new(), InlineScheduler.Instance, trial, isOwnProposal: false);
-        RequireDone(_state.Answer(request, default, default)!.Results);
-    }
+    private void Write(ReadOnlyMemory<byte>[] operations) => Replica.Write(operations);
 
-    private void Read(ReadOnlyMemory<byte>[] operations)
-    {
-        var job = new ReadJob(_state.OpenSandbox(), [new(Caller, 1, [.. operations], default)]);
-        job.Run(monitor: null);
-        RequireDone(job.Answers[0].Results);
-    }
+    private void Read(ReadOnlyMemory<byte>[] operations) => Replica.Read(operations, CostedReplica.Caller);
 
     public interface ICostedAccount : IReplicatedGrain, IGrainWithIntegerKey
     {
@@ -141,6 +215,9 @@ public sealed class CallCostTests
         Task<long> Pay(int amount);
 
         Task PayLater(int amount);
+
+        [ReadOnly]
+        Task<long> GetBalance();
     }
 
     public interface ICostedBranch : IReplicatedGrain, IGrainWithIntegerKey
@@ -170,13 +247,15 @@ public sealed class CallCostTests
         public int Quantity { get; set; }
     }
 
-    public sealed class CostedAccount : ReplicatedGrain, ICostedAccount
+    public class CostedAccount : ReplicatedGrain, ICostedAccount
     {
         private long _balance;
 
+        protected long Balance => _balance;
+
         public Task Open() => Pay(1);
 
-        public async Task<long> Pay(int amount)
+        public virtual async Task<long> Pay(int amount)
         {
             await GrainFactory.GetGrain<ICostedBranch>(1).Add(amount);
             await GrainFactory.GetGrain<ICostedBranch>(2).Book(new(this.GetPrimaryKeyLong(), amount, DateTime.UtcNow));
@@ -184,6 +263,39 @@ public sealed class CallCostTests
         }
 
         public Task PayLater(int amount) => GrainFactory.GetGrain<ICostedBranch>(1).AddLater(amount);
+
+        public Task<long> GetBalance() => Task.FromResult(_balance);
+    }
+
+    public sealed record Paid(int Amount);
+
+    [AllowRead(GrainData.Events)]
+    private class PublishingAccount : CostedAccount
+    {
+        public override Task<long> Pay(int amount)
+        {
+            Publish(new Paid(amount));
+            return base.Pay(amount);
+        }
+    }
+
+    [KeepHistory]
+    private sealed class RecordedAccount : CostedAccount;
+
+    private sealed class IndexedAccount : CostedAccount
+    {
+        [Indexed]
+        public long ByBalance => Balance;
+    }
+
+    [AllowRead(GrainData.Changes)]
+    private sealed class ProjectedAccount : CostedAccount;
+
+    [KeepHistory, AllowRead(GrainData.Changes)]
+    private sealed class FullAccount : PublishingAccount
+    {
+        [Indexed]
+        public long ByBalance => Balance;
     }
 
     public sealed class CostedBranch([FromKeyedServices("history")] IDurableList<Posting> history)

@@ -1,16 +1,19 @@
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Which positions a log accepts while it drops events and their markers. It holds a few events.</summary>
+/// <summary>Which positions a log accepts while it drops events and their markers. By default it holds a few events.</summary>
 public sealed class EventLogTests
 {
-    private const int Capacity = 1500;
-
-    private readonly ServiceState _state = new(new());
+    private readonly OrderedStore _store = new();
+    private readonly ServiceState _state;
     private readonly List<(string Key, EventPosition Position)> _published = [];
+    private int _capacity = 1500;
 
-    private EventLog Log => new(_state, "Bell", Capacity);
+    public EventLogTests() => _state = new(_store);
+
+    private EventLog Log => new(_state, "Bell", _capacity);
 
     [Fact]
     public void The_position_of_a_quiet_key_outlasts_its_event_until_the_next_event_is_dropped()
@@ -86,6 +89,86 @@ public sealed class EventLogTests
         }
 
         Assert.InRange(Math.Min(outlasted, refused), 50, int.MaxValue);
+    }
+
+    [Fact]
+    public void A_busy_and_a_rare_key_are_read_from_any_kept_position_and_the_index_has_only_kept_events()
+    {
+        _capacity = 40_000;
+        var random = new Random(1);
+        for (var i = 0; i < 1000; i++)
+            Publish(random.Next(8) == 0 ? "rare" : "busy");
+        var kept = Log.All.ToList();
+
+        Assert.InRange(kept.Count, 100, 200);
+        foreach (var (key, after) in _published.TakeLast(kept.Count))
+        {
+            foreach (var wanted in new[] { key, null })
+            {
+                var later = _published
+                    .Where(entry => entry.Key == (wanted ?? entry.Key) && entry.Position > after)
+                    .ToList();
+                Assert.Equal(later, Log.Read(wanted, after).Events.Select(static next => (next.Key, next.Position)));
+                Assert.Equal(later is [], Log.IsAtEnd(wanted, after));
+            }
+        }
+
+        Assert.Equal(kept.Count(static next => next.Number % 16 == 0), _state.Keys(EventLog.IndexPrefix).Count());
+    }
+
+    [Fact]
+    public void A_full_log_needs_no_scan_and_changes_little_more_than_one_row_for_each_event()
+    {
+        const int Keys = 200;
+        _capacity = 100_000;
+        for (var i = 0; i < 3 * Keys; i++)
+            Publish($"{i % Keys}");
+        Assert.False(Log.Accepts(default));
+        var start = _state.Save();
+        _store.RowsScanned = 0;
+
+        for (var i = 0; i < Keys; i++)
+            Publish($"{i}");
+
+        Assert.Equal(0, _store.RowsScanned);
+        Assert.InRange(_state.ChangesSince(start).Length, Keys, Keys * 1.1);
+    }
+
+    [Theory]
+    [InlineData("plain")]
+    [InlineData("++++++++++++")]
+    [InlineData("<é\0😀'&`+>")]
+    public void An_event_takes_no_more_of_a_page_than_its_bound(string text)
+    {
+        var position = new EventPosition(long.MaxValue, int.MaxValue, int.MaxValue);
+        var data = StoredForm.FromJson(ServiceJson.Encode(new Dictionary<string, string> { [$"#0:{text}"] = text }));
+        var document = new StoredEvent(position, Time: 1, text, text, new(data), text)
+        {
+            Publisher = text,
+        }.ToDocument();
+
+        Assert.InRange(ServiceJson.Encode(document).Length + ",".Length, 0, document.GetMaxJsonBytes());
+    }
+
+    [Fact]
+    public void An_imported_log_takes_events_although_its_first_markers_were_being_deleted()
+    {
+        for (var i = 0; i < 100; i++)
+            Publish($"{i}");
+        var imported = new OrderedStore();
+        var import = new GrainImport(
+            new([], new ServiceCollection().BuildServiceProvider()),
+            imported,
+            new() { Cluster = new(4) }
+        );
+        foreach (var row in _store.State.Rows)
+            import.Write(new(ExportedEntry.GrainsTable, row));
+        import.EndWriting(save: static () => { });
+        _store.Restore(imported.State);
+
+        var position = Publish("next");
+
+        Assert.Equal(position, Assert.Single(Log.All).Position);
     }
 
     private EventPosition Publish(string key, HashSet<string>? topics = null)

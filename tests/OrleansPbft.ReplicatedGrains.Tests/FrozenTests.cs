@@ -91,8 +91,8 @@ public sealed class FrozenTests : IDisposable
         Read(GrainCall.ReadValue(sources[0], seen: null, "Cabinet/first", offset: 0, digest: null));
         var store = new OrderedStore();
         store.Restore(grains.State);
-        var changes = new EventLog(new(store), EventLog.Changes).KeysAfter(default);
-        Read(GrainCall.ReadChanges(sources, seen: null, EventPosition.Parse($"{changes.First().Position}")));
+        var changes = new EventLog(new(store), EventLog.Changes).After(default);
+        Read(GrainCall.ReadChanges(sources, seen: null, changes.First().Position));
         ReadAndResume("Cabinet", key: null);
         ReadAndResume(EventLog.Streams + "exhibits", "first");
         ReadAndResume(EventLog.Observers, key: null);
@@ -114,6 +114,18 @@ public sealed class FrozenTests : IDisposable
             transcript.Add($"  {Encoding.UTF8.GetString(answer.Span)}");
             return JsonElement.Parse(answer.Span);
         }
+    }
+
+    [Theory, MemberData(nameof(AllWithCabinets))]
+    public async Task A_tester_takes_the_export_as_it_is(string release)
+    {
+        var grains = new ReplicatedGrainTester(Grains);
+
+        grains.Import(
+            await File.ReadAllTextAsync(PathOf(release, "export.jsonl"), TestContext.Current.CancellationToken)
+        );
+
+        Assert.True(await grains.GetGrain<ICabinet>("first").IsIntact());
     }
 
     [Theory, MemberData(nameof(AllWithCabinets))]

@@ -35,6 +35,21 @@ public sealed class KeyUpperBoundsTests
         Assert.Equal(KeyUpperBounds.MissesBeforeScan, _storage.Reads);
     }
 
+    [Fact]
+    public void Many_small_groups_do_not_displace_a_busy_one()
+    {
+        const int SmallGroups = 5000;
+        _storage.Reads = 0;
+
+        for (var i = 0; i < SmallGroups; i++)
+        {
+            Table.Apply(new(Encoding.ASCII.GetBytes($"list/{i:0000}"), 1, []));
+            Table.Apply(new(Encoding.ASCII.GetBytes($"history/{i}/1"), 1, []));
+        }
+
+        Assert.Equal(SmallGroups + KeyUpperBounds.MissesBeforeScan, _storage.Reads);
+    }
+
     [Theory]
     [InlineData(1)]
     [InlineData(2)]

@@ -53,7 +53,7 @@ public sealed class RenamedMemberTests
     [InlineData("(\"item\":..)#0:cents", "its item cannot be read")]
     [InlineData("(\"args\":...)#0:cents", "has the waiting call")]
     [InlineData("(~event/~stream.*)#0:cents", "has a kept stream item Remittance that cannot be read")]
-    [InlineData("(~stream.*\"class\":\".*)Remittance", "has kept stream items of the class")]
+    [InlineData("(~event/~stream.*)Remittance", "has kept stream items of the class")]
     public async Task An_upgrade_that_could_not_read_a_waiting_value_is_refused(string pattern, string problem)
     {
         await Box.Send(7);

@@ -79,7 +79,6 @@ public sealed class StoredFormTests
         Type[] records =
         [
             typeof(ScheduledWork),
-            typeof(StoredEvent),
             typeof(OutboxRequest),
             typeof(ObserverCall),
             typeof(Subscription),
@@ -94,6 +93,22 @@ public sealed class StoredFormTests
         Assert.All(codecs.Where(static codec => !codec.Type.IsAbstract), codec =>
             Assert.Contains($"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`", page)
         );
+    }
+
+    [Fact]
+    public void The_elements_of_the_library_s_arrays_are_those_of_the_specification()
+    {
+        var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
+        var shapes = typeof(StoredEvent)
+            .Assembly.GetTypes()
+            .Where(static type => type.IsDefined(typeof(StoredAsArrayAttribute), inherit: false))
+            .SelectMany(static type => Codecs.Walk("", Codecs.ForRecords.Of(type)))
+            .Select(static part => part.Codec.Shape)
+            .Where(static shape => shape is ['[', ..])
+            .ToList();
+
+        Assert.NotEmpty(shapes);
+        Assert.All(shapes, shape => Assert.Contains($"`{shape}`", page));
     }
 
     [Theory]

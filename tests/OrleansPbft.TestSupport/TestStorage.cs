@@ -22,6 +22,9 @@ internal sealed class TestStorage : IStateStorage
     /// <summary>How many rows of tables were looked for or scanned.</summary>
     public int Reads { get; set; }
 
+    /// <summary>How many scans of tables were begun.</summary>
+    public int Scans { get; set; }
+
     /// <summary>Is called during each read of a row, which it can delay.</summary>
     public Action? OnRead { get; set; }
 
@@ -67,8 +70,11 @@ internal sealed class TestStorage : IStateStorage
 
         public Row? Get(byte space, ReadOnlySpan<byte> key) => Check(space, Kept.Get(space, key));
 
-        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false) =>
-            Kept.Scan(space, keys, isDescending).Select(row => Check(space, row)!.Value);
+        public IEnumerable<Row> Scan(byte space, KeyRange keys, bool isDescending = false)
+        {
+            storage.Scans += space < StateHeader.MaxTables ? 1 : 0;
+            return Kept.Scan(space, keys, isDescending).Select(row => Check(space, row)!.Value);
+        }
 
         private Row? Check(byte space, Row? row)
         {

@@ -1,4 +1,7 @@
+using System.Buffers;
+using System.Buffers.Text;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 
@@ -122,6 +125,13 @@ internal sealed record GrainEventDocument(
     string? Namespace = null
 )
 {
+    private const int FixedJsonBytes = 172; // the names of the members, and the longest position and time
+    private const int EscapeBytes = 6;
+
+    private static readonly SearchValues<char> Unescaped = SearchValues.Create(
+        " -./:@_0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
+    );
+
     /// <summary>For an event of a stream, the type of the publishing grain.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Publisher { get; init; }
@@ -132,6 +142,21 @@ internal sealed record GrainEventDocument(
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public byte[]? Stored { get; init; }
+
+    /// <summary>Bounds the size of the event in a page, so that a replica encodes the event only once.</summary>
+    public int GetMaxJsonBytes()
+    {
+        var data = JsonMarshal.GetRawUtf8Value(Data); // StoredForm has escaped all but some plus signs
+        var texts = BytesOf(Key) + BytesOf(Name) + BytesOf(Namespace) + BytesOf(Publisher);
+        return FixedJsonBytes
+            + texts
+            + data.Length
+            + (EscapeBytes * data.Count((byte)'+'))
+            + Base64.GetMaxEncodedToUtf8Length(Stored?.Length ?? 0);
+
+        static int BytesOf(ReadOnlySpan<char> text) =>
+            text.Length + (EscapeBytes * (text.Length - text.CountAny(Unescaped)));
+    }
 }
 
 /// <summary>The next events for a subscriber.</summary>

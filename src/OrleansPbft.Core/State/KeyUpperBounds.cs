@@ -36,7 +36,7 @@ internal sealed class KeyUpperBounds(byte table)
         if (Find(key) is not { } group)
         {
             if (_byPrefix.Count == MaxGroups)
-                _byPrefix.Clear();
+                MakeRoom();
             _byPrefix.Add(Row.Removal(PrefixOf(key)), group = new());
         }
 
@@ -56,6 +56,19 @@ internal sealed class KeyUpperBounds(byte table)
     }
 
     private static ReadOnlySpan<byte> PrefixOf(ReadOnlySpan<byte> key) => key[..(key.LastIndexOf((byte)'/') + 1)];
+
+    /// <summary>Keeps the proven ends, or many small groups, such as histories, would displace the few busy ones.</summary>
+    private void MakeRoom()
+    {
+        foreach (var (prefix, group) in _byPrefix)
+        {
+            if (group.End is null)
+                _byPrefix.Remove(prefix);
+        }
+
+        if (_byPrefix.Count > MaxGroups / 2)
+            _byPrefix.Clear();
+    }
 
     private Group? Find(ReadOnlySpan<byte> key) =>
         key.Length <= MaxKeyBytes

@@ -141,7 +141,7 @@ internal sealed class GrainClass
     /// True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>, from which clients copy grain
     /// data into a database.
     /// </summary>
-    public bool IsFed => _readers.Any(static rule => rule.Data.HasFlag(GrainData.Changes));
+    public bool IsFed => Array.Exists(_readers, static rule => rule.Data.HasFlag(GrainData.Changes));
 
     /// <summary>The methods with their access rules, sorted by name.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }

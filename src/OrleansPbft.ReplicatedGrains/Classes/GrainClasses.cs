@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 
@@ -52,6 +53,13 @@ internal sealed class GrainClasses
     /// grain data into a database.
     /// </summary>
     public string[] Fed { get; }
+
+    /// <summary>How the keys of those classes' records and collection entries begin, in UTF-8.</summary>
+    public byte[][] FedPrefixes =>
+        field ??= [
+            .. Fed.SelectMany(static name => new[] { name, CollectionHeader.Entries + name })
+                .Select(static start => Encoding.UTF8.GetBytes(start + '/')),
+        ];
 
     /// <summary>
     /// The names of the grain types whose code runs without limits, because the build did not insert the work counters

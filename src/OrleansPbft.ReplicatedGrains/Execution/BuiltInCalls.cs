@@ -246,7 +246,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
     private byte[] WaitForEvents(GrainCall call)
     {
         var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: true);
-        if (log.Read(key, Argument<EventPosition>(call, 2), limit: 1) is { Events: [], IsExpired: false })
+        if (log.IsAtEnd(key, Argument<EventPosition>(call, 2)))
             Awaited = log.TopicsOf(key);
         return Write<object?>(null);
     }

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.Security.Cryptography;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -68,9 +67,10 @@ internal sealed class GrainOperation(OperationContext context)
     /// <remarks>The seed is hashed, so that subscribers cannot compute the grains' random numbers.</remarks>
     public static int FirstIndexOf(ulong seed)
     {
-        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        Span<byte> bytes = stackalloc byte[Digest.Bytes];
         BinaryPrimitives.WriteUInt64LittleEndian(bytes, seed);
-        return (int)(BinaryPrimitives.ReadUInt64LittleEndian(SHA256.HashData(bytes)) % FirstIndexes);
+        Digest.Of(bytes[..sizeof(ulong)]).CopyTo(bytes);
+        return (int)(BinaryPrimitives.ReadUInt64LittleEndian(bytes) % FirstIndexes);
     }
 
     /// <summary>Notes that a call begins; returns null if the call is not traced.</summary>

@@ -413,7 +413,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         try
         {
             var result = run(transaction);
-            if (call.Ordered is not null && classes.Fed.Length > 0)
+            if (call.Ordered is not null && call.UsesFedClass)
                 new ChangeFeed(Values, classes).Charge(call.Start);
             scope.ThrowIfEscaped();
             return result;
@@ -447,7 +447,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             call.WaiveCostSince(cost);
         }
 
-        if (classes.Fed.Length > 0)
+        if (call.UsesFedClass)
             new ChangeFeed(Values, classes).Record(ordered, call.Start);
         RecordSchemas(call, ordered);
         var tried =
@@ -552,6 +552,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         public bool HasWritten => state.Revision != Start.Revision;
 
         public List<SchemaUse> SchemaUses { get; } = [];
+
+        /// <summary>False if the call has nothing for the <see cref="ChangeFeed"/>. Only a loaded grain changes its rows.</summary>
+        public bool UsesFedClass => SchemaUses.Exists(static use => use.Grain.IsFed);
 
         public Savepoint Start { get; } = state.Save();
 

@@ -453,7 +453,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         RequireWriter("publish an event, or call an observer");
         _budget.Charge(GrainPrices.StepsPerRecord);
-        @event = @event with { Position = Ordered.NextPosition(), Time = Now };
+        @event = @event with { Position = Ordered.NextPosition(), Time = Timestamp.Microseconds };
         new EventLog(State, log).Append(@event, Ordered.Topics);
         return @event.Position;
     }

@@ -28,6 +28,7 @@ internal static class HistoryLimits
             erases |= key.StartsWith(HistorySweeper.Erasures, StringComparison.Ordinal);
             if (
                 !key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal)
+                && !key.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal)
                 && !key.StartsWith(HistorySweeper.Prefix, StringComparison.Ordinal)
             )
                 growth += after.Size - before.Size;

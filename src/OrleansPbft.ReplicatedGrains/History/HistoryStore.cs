@@ -11,6 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Period">The class's period (<see cref="HistoryPeriods"/>) at the newest entry.</param>
 /// <param name="Days">The <see cref="KeepHistoryAttribute.Days"/> at the newest entry.</param>
 /// <param name="Due">When the <see cref="HistorySweeper"/> will expire entries, in microseconds; 0 for never.</param>
+[StoredAsArray]
 internal readonly record struct HistoryHeader(long Last, long Erased, long Expired, int Period, int Days, long Due)
 {
     /// <summary>The number of the oldest entry that is kept, or else of the next entry.</summary>

@@ -59,16 +59,21 @@ internal sealed class HistorySweeper(ServiceState state)
     {
         var log = new EventLog(state, grain.Name);
         var erasure = FindErasure(grain)!;
-        while (budget > 0 && log.FindNext(grain.Key, erasure.After) is { } next && next <= erasure.Through)
+        while (budget > 0)
         {
-            budget -= Work.SeekBytes + log.Overwrite(grain.Key, next);
-            erasure = erasure with { After = next };
+            var events = log.FindNext(grain.Key, erasure.After);
+            var erased = events.Select(static next => next.Position).Where(next => next <= erasure.Through).ToList();
+            budget -= (Work.SeekBytes * events.Count) + erased.Sum(log.Overwrite);
+            if (erased is [])
+            {
+                state.Delete(Erasures + grain);
+                return budget;
+            }
+
+            erasure = erasure with { After = erased[^1] };
         }
 
-        if (budget > 0)
-            state.Delete(Erasures + grain);
-        else
-            state.Put(Erasures + grain, erasure);
+        state.Put(Erasures + grain, erasure);
         return budget;
     }
 }

@@ -5,6 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
 /// <param name="Time">The agreed time, in microseconds.</param>
+[StoredAsArray]
 internal sealed record StoredEntry(
     long Time,
     string Cluster,
@@ -76,6 +77,7 @@ internal sealed record StoredEntry(
 }
 
 /// <summary>The stored form of a <see cref="HistoryChange"/>. Its key and its value have names in place of ids.</summary>
+[StoredAsArray]
 internal sealed record StoredChange(
     string Name,
     HistoryChangeKind Kind,
@@ -111,6 +113,7 @@ internal sealed record StoredChange(
 
 /// <summary>The stored form of a <see cref="HistoryEvent"/>. It is a copy, because other grains displace an event from its log.</summary>
 /// <param name="Index">The <see cref="EventPosition.Index"/>.</param>
+[StoredAsArray]
 internal sealed record StoredHistoryEvent(int Index, string Name, string? Namespace, Payload Data)
 {
     /// <summary>The log has limited the event's JSON. The stored form may come beside it, in Base64.</summary>

@@ -162,6 +162,7 @@ internal readonly record struct ValueName(string Text, GrainPath? Grain = null)
 internal static class TypeNames
 {
     private static readonly ConditionalWeakTable<Assembly, object> PlatformAssemblies = [];
+    private static readonly ConditionalWeakTable<MemberInfo, object[]> Aliases = []; // each event asks for its name
 
     /// <summary>The name as in C#, without namespaces.</summary>
     public static string Describe(Type type)
@@ -182,7 +183,8 @@ internal static class TypeNames
 
     /// <summary>The <c>[Alias]</c> of a type or method; null if it has none.</summary>
     public static string? AliasOf(MemberInfo member) =>
-        member.GetCustomAttributes(typeof(AliasAttribute), inherit: false) is [AliasAttribute alias, ..]
+        Aliases.GetValue(member, static named => named.GetCustomAttributes(typeof(AliasAttribute), inherit: false))
+            is [AliasAttribute alias, ..]
             ? alias.Alias
             : null;
 

@@ -87,6 +87,10 @@ internal sealed class Codecs
             _codecs = { [typeof(Payload)] = new PayloadCodec(), [typeof(EventPosition)] = new PositionCodec() },
         };
 
+    /// <summary>The codecs of the records with a <see cref="StoredAsArrayAttribute"/>, and of all that they contain.</summary>
+    private static Codecs ForArrayRecords { get; } =
+        new(typeof(Codecs).Assembly) { _codecs = { [typeof(Payload)] = new PayloadCodec() } };
+
     /// <summary>Gets the codecs that also know the derived types which this assembly declares.</summary>
     public static Codecs For(Assembly assembly) => ByAssembly.GetValue(assembly, static assembly => new(assembly));
 
@@ -194,6 +198,8 @@ internal sealed class Codecs
             );
         }
 
+        if (this == ForArrayRecords || type.IsDefined(typeof(StoredAsArrayAttribute)))
+            return Make(typeof(ArrayRecordCodec<>), [type], ForArrayRecords);
         return FindRemedy(type) is { } remedy
             ? Unsupported(type, remedy)
             : Make(typeof(ObjectCodec<>), [type], this, null);

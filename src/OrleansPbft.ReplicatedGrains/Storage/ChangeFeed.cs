@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -19,12 +20,6 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 
     /// <summary>False between a change of the fed classes and the next <see cref="FollowClasses"/>.</summary>
     public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed);
-
-    /// <summary>
-    /// Returns the grain whose record or collection entry is stored under this key; null for any other key.
-    /// </summary>
-    public static GrainPath? OwnerOf(string location) =>
-        location.StartsWith('~') ? CollectionHeader.OwnerOf(location) : GrainPath.Parse(location);
 
     /// <summary>
     /// Begins the feed, and invalidates each class that was not fed before, because its readers have missed changes.
@@ -62,7 +57,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// </summary>
     public void Charge(Savepoint beforeCall)
     {
-        foreach (var location in FedLocations(ServiceState.KeysIn(state.ChangesSince(beforeCall))))
+        foreach (var location in ServiceState.KeysIn(FedChangesSince(beforeCall)).Distinct())
             GrainMeter.Charge(GrainPrices.StepsPerFeedEntry + location.Length);
     }
 
@@ -73,9 +68,9 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// </summary>
     public void Record(GrainOperation operation, Savepoint beforeCall)
     {
-        var changes = state.ChangesSince(beforeCall);
+        var changes = FedChangesSince(beforeCall);
         var cleared = ServiceState.DeletedPrefixesIn(changes).Select(static prefix => prefix.TrimEnd('/'));
-        Append(FedLocations(ServiceState.KeysIn(changes).Concat(cleared)), operation);
+        Append(ServiceState.KeysIn(changes).Concat(cleared).Distinct(), operation);
     }
 
     private void Append(IEnumerable<string> locations, GrainOperation operation)
@@ -84,7 +79,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             _log.Append(
                 new(
                     operation.NextPosition(),
-                    operation.Context.Timestamp.ToDateTimeOffset(),
+                    operation.Context.Timestamp.Microseconds,
                     location,
                     Name: "",
                     Payload.Null
@@ -93,6 +88,17 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             );
     }
 
-    private string[] FedLocations(IEnumerable<string> keys) =>
-        [.. keys.Distinct().Where(key => classes.Fed.Contains(OwnerOf(key)?.Name))];
+    private RowChange[] FedChangesSince(Savepoint savepoint) => Array.FindAll(state.ChangesSince(savepoint), IsFed);
+
+    private bool IsFed(RowChange change)
+    {
+        var key = change.After.KeySpan.TrimStart([OrderedStore.HiddenMark, ServiceState.FurtherPart]);
+        foreach (var prefix in classes.FedPrefixes)
+        {
+            if (key.StartsWith(prefix))
+                return true;
+        }
+
+        return false;
+    }
 }

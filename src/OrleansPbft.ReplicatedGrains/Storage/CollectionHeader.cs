@@ -46,10 +46,6 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// </summary>
     public static string MemberOf(string collection) => collection + "/";
 
-    /// <summary>The grain that owns this key of the replicated state; null if no collection has the key.</summary>
-    public static GrainPath? OwnerOf(string key) =>
-        key.StartsWith(Entries, StringComparison.Ordinal) ? GrainPath.OfPrefix(key[Entries.Length..]) : null;
-
     /// <summary>The key prefix of the collection's entries in the replicated state.</summary>
     public string PrefixIn(GrainPath grain, string collection) =>
         string.Create(CultureInfo.InvariantCulture, $"{Entries}{grain.Prefix}{collection}/{Id}/");

@@ -1,46 +1,9 @@
 using System.Globalization;
 using System.Text;
-using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
-
-/// <summary>An entry of an <see cref="EventLog"/>.</summary>
-/// <inheritdoc cref="GrainEventDocument" path="/param"/>
-internal sealed record StoredEvent(
-    EventPosition Position,
-    DateTimeOffset Time,
-    string Key,
-    string Name,
-    Payload Data,
-    string? Namespace = null
-)
-{
-    public const string ErasedName = "$erased";
-
-    /// <summary>What is left of an erased event. Subscribers may still resume at its position.</summary>
-    public StoredEvent Erased => new(Position, Time, Key, ErasedName, Payload.Null);
-
-    /// <inheritdoc cref="GrainEventDocument.Publisher"/>
-    public string? Publisher { get; init; }
-
-    /// <summary>The <see cref="KnownTypes.NameOf"/> of a stream item or a generic event, for upgrade checks.</summary>
-    public string? Class { get; init; }
-
-    /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
-    public GrainEventDocument ToDocument()
-    {
-        var json = StoredForm.ToJson(Data.Bytes, dropsLabels: true);
-        var hasLabels =
-            Data.Bytes.Contains((byte)StoredForm.LabelMark) && StoredForm.ToJson(Data.Bytes).Length > json.Length;
-        return new(Position, Time, Key, Name, JsonElement.Parse(json), Namespace)
-        {
-            Publisher = Publisher,
-            Stored = hasLabels ? Data.Bytes : null,
-        };
-    }
-}
 
 /// <summary>
 /// A bounded log of the latest events, which is part of the replicated state (ADR 0048). There is a log for each grain
@@ -51,9 +14,12 @@ internal sealed record StoredEvent(
 /// <remarks>
 /// <para>The log accepts only positions that it has had itself. So a position from another history, such as from before
 /// a restore, stays invalid however far the log grows (see <see cref="GrainOperation.NextPosition"/>).</para>
-/// <para>The events of other keys soon displace the last event of a quiet key. So the log keeps a <i>marker</i> with
-/// the position of each key's last dropped event, which proves that a reader at that position has missed nothing. The
-/// markers are limited too. They are written in generations, of which only the last two are kept.</para>
+/// <para>The events are in <see cref="EventSegments"/>. For the readers of one key, each event links to the previous
+/// event of its key, and the key's <i>marker</i> has the newest. Every 16th event of a key also has a row in an index,
+/// so that no reader follows many links. Thus the marker is the only row that each event adds to a checkpoint.</para>
+/// <para>The events of other keys soon displace the last event of a quiet key. Its marker then proves that a reader at
+/// that position has missed nothing. The markers are limited too. They are written in generations, of which only the
+/// last two are kept.</para>
 /// </remarks>
 /// <param name="capacity">How many bytes of events are kept, and how many bytes of markers fill a generation.</param>
 internal sealed class EventLog(ServiceState state, string log, int capacity = EventLog.MaxBytes)
@@ -75,29 +41,29 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <summary>Precedes the name of a log in the key of its header.</summary>
     public const string HeaderPrefix = "~events/";
 
-    public const string MarkerPrefix = "~event-dropped/";
+    public const string MarkerPrefix = "~event-last/";
+
+    public const string IndexPrefix = "~event-of/";
 
     public const int MaxEventBytes = 16 << 10;
 
-    private const int OverheadBytes = 200; // what an entry takes in memory besides its value
-    private const int MaxPageBytes = 48 << 10;
+    private const int OverheadBytes = 200; // counts for each event, and so limits their number
+    private const int MaxPageBytes = 112 << 10; // fits into the default ProtocolOptions.MaxResultBytes
     private const int MaxPageEvents = 1000;
     private const int MarkerBytes = 40; // what a marker takes besides its key
-    private const char AfterSlash = (char)('/' + 1);
+    private const int MaxSegmentBytes = 1 << 10; // each append copies the segment
+    private const int MinSegments = 16; // in a full log
+    private const int IndexInterval = 16;
 
-    private readonly string _prefix = $"~event/{log}/"; // followed by the position, a slash, and the key
+    private readonly EventSegments _segments = new(state, log);
     private readonly string _header = HeaderPrefix + log;
-    private bool? _hasErasures; // usually false, which saves a look-up for each event
 
     /// <summary>The position of the newest event; the default if there was none.</summary>
     public EventPosition Latest => Load().Latest;
 
     /// <summary>The events that are kept, and not erased.</summary>
     public IEnumerable<StoredEvent> All =>
-        state
-            .Range<StoredEvent>(_prefix)
-            .Select(entry => AsVisible(entry.Value))
-            .Where(static published => published.Name != StoredEvent.ErasedName);
+        AsVisible(After(default)).Where(static published => published.Name != StoredEvent.ErasedName);
 
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
@@ -112,16 +78,19 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// </remarks>
     public string[] TopicsOf(string? key) => key is null ? [log] : [$"{log}/{key}", _header];
 
-    /// <summary>
-    /// Lists the keys of the kept events after a position, each with the text of its position. That is several times
-    /// quicker than <see cref="Read"/>, because no event is decoded.
-    /// </summary>
-    public IEnumerable<(ReadOnlyMemory<char> Position, string Key)> KeysAfter(EventPosition position)
+    /// <summary>Enumerates the kept events after a position, including those that wait for their erasure.</summary>
+    public IEnumerable<StoredEvent> After(EventPosition position)
     {
-        foreach (var entry in state.Keys(_prefix, position.ToSortable() + AfterSlash))
+        var header = Load();
+        if (Max(position, header.Dropped) >= header.Latest)
+            yield break;
+        var segment = _segments.Find(position, header.Head, header.Tail);
+        for (; ; segment = _segments.Load(segment.Number + 1))
         {
-            var slash = entry.IndexOf('/');
-            yield return (entry.AsMemory(0, slash), entry[(slash + 1)..]);
+            foreach (var published in segment.Events.Where(candidate => candidate.Position > position))
+                yield return published;
+            if (segment.Number == header.Tail)
+                yield break;
         }
     }
 
@@ -130,92 +99,89 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <exception cref="OperationRejectedException">The event is too large.</exception>
     public void Append(StoredEvent published, ICollection<string> topics)
     {
-        var stored = StoredRecords.Encode(published);
-        // A page must hold the event as JSON, where an escape takes six bytes.
-        var size = stored.Length is > MaxEventBytes / 8 and <= MaxEventBytes
-            ? ServiceJson.Encode(published.ToDocument() with { Stored = null }).Length
-            : stored.Length;
-        if (size > MaxEventBytes && log != Changes)
-            throw new OperationRejectedException(
-                $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
-            );
-        var (header, position) = (Load(), published.Position.ToSortable());
+        var header = Load();
         Invariant.RequireAbove(published.Position, header.Latest, "the positions in a log of events grow");
-        var bytes = header.Bytes + stored.Length + OverheadBytes;
-        var dropped = header.Dropped;
-        var total = header.Total;
-        state.PutBytes($"{_prefix}{position}/{published.Key}", stored);
-        if (log != Changes)
-        {
-            state.PutBytes(IndexOf(published.Key) + position, [0]);
-            topics.Add($"{log}/{published.Key}");
-        }
+        var stored = log == Changes ? StoredRecords.Encode(published) : Link(header, published, topics);
+        while (!_segments.TryAppend(header.Tail, stored, Math.Min(MaxSegmentBytes, capacity / MinSegments)))
+            header.Tail++;
+        header.Latest = published.Position;
+        header.Bytes += stored.Length + OverheadBytes;
+        while (header.Bytes > capacity && header.Head < header.Tail)
+            DropOldest(header);
 
-        while (bytes > capacity)
+        // The second condition keeps the marker of every kept event.
+        if (header.GenerationBytes >= capacity && header.GenerationStart <= header.Dropped)
         {
-            GrainMeter.Charge(GrainPrices.StepsPerExpiredEvent); // a large event displaces dozens of small ones
-            var (entry, oldest) = state.RangeBytes(_prefix).First();
-            var (at, key) = Split(entry[_prefix.Length..]);
-            dropped = at > dropped ? at : dropped;
-            state.Delete(entry);
-            var wasIndexed = state.Delete(IndexOf(key) + at.ToSortable());
-            Invariant.Require(wasIndexed || log == Changes, "each event is indexed by its key");
-            bytes -= oldest.Length + OverheadBytes;
-            if (log != Changes)
-                total += PutMarker(MarkersOf(header.Total / capacity) + key, at);
-        }
-
-        if (total / capacity > header.Total / capacity)
-        {
-            state.DeletePrefix(MarkersOf((header.Total / capacity) - 1));
-            header = header with { Forgotten = header.GenerationStart, GenerationStart = dropped };
+            BeginGeneration(header);
             topics.Add(_header);
         }
 
-        state.Put(
-            _header,
-            header with
-            {
-                Bytes = bytes,
-                Dropped = dropped,
-                Latest = published.Position,
-                Total = total,
-            }
-        );
+        state.Put(_header, header);
         topics.Add(log);
     }
 
-    /// <summary>
-    /// Treats all events up to this position as dropped, so that a reader at an earlier position is told that it has
-    /// missed events. The log must have no markers.
-    /// </summary>
-    public void Expire(EventPosition position) =>
-        state.Put(_header, new Header(Load().Bytes, position, position, Total: 0, position, position));
-
-    /// <summary>Erases the events of a key for all readers. The <see cref="HistorySweeper"/> then overwrites their rows.</summary>
-    public void Erase(string key)
+    /// <summary>Begins an empty log at a position, so that a reader at an earlier one is told that it has missed events.</summary>
+    public void Expire(EventPosition position)
     {
-        if (state.Keys(IndexOf(key)).Any())
-            new HistorySweeper(state).EraseEvents(new(log, key), through: Latest);
-        _hasErasures = null;
+        Invariant.RequireEqual(Load().Bytes, 0, "only an empty log begins anew");
+        state.Put(
+            _header,
+            new Header
+            {
+                Dropped = position,
+                Latest = position,
+                GenerationStart = position,
+                Forgotten = position,
+            }
+        );
     }
 
-    /// <summary>Returns the position of a key's next kept event; null if there is none.</summary>
-    public EventPosition? FindNext(string key, EventPosition after) =>
-        state.Keys(IndexOf(key), after.ToSortable() + AfterSlash).FirstOrDefault() is { } next
-            ? EventPosition.Parse(next)
-            : null;
-
-    /// <summary>Removes the data from the row of a kept event, and returns how many bytes the row had.</summary>
-    public int Overwrite(string key, EventPosition position)
+    /// <summary>Erases the events of a key for all readers. The <see cref="HistorySweeper"/> then overwrites them.</summary>
+    public void Erase(string key)
     {
-        var row = $"{_prefix}{position.ToSortable()}/{key}";
-        var stored = state.FindBytes(row)!.Value;
-        var erased = StoredRecords.Encode(StoredRecords.Decode<StoredEvent>(stored).Erased);
         var header = Load();
-        state.PutBytes(row, erased);
-        state.Put(_header, header with { Bytes = header.Bytes + erased.Length - stored.Length });
-        return stored.Length;
+        if (MarkerOf(header, key).Position <= header.Dropped)
+            return;
+        new HistorySweeper(state).EraseEvents(new(log, key), through: header.Latest);
+        header.Erased = header.Latest;
+        state.Put(_header, header);
+    }
+
+    /// <summary>Returns a key's next kept events, up to the first indexed event. Empty if there are none.</summary>
+    public Stack<StoredEvent> FindNext(string key, EventPosition after)
+    {
+        var header = Load();
+        after = Max(after, header.Dropped);
+        var (link, count) = MarkerOf(header, key);
+        if (
+            link > after
+            && count > IndexInterval
+            && state.Keys(IndexOf(key), after.ToSortable() + '\0').FirstOrDefault() is { } indexed
+        )
+            link = EventPosition.Parse(indexed);
+
+        Stack<StoredEvent> events = [];
+        for (EventSegment? segment = null; link > after; link = events.Peek().Previous)
+        {
+            if (segment is null || link < segment.Events[0].Position)
+                segment = _segments.Find(link, header.Head, (segment?.Number - 1) ?? header.Tail);
+            events.Push(segment.Events[segment.IndexOf(link)]);
+        }
+
+        Invariant.Require(events.Count <= IndexInterval, "the index limits the links that a reader follows");
+        return events;
+    }
+
+    /// <summary>Removes the data of a kept event, and returns how many bytes its segment had.</summary>
+    public int Overwrite(EventPosition position)
+    {
+        var header = Load();
+        var segment = _segments.Find(position, header.Head, header.Tail);
+        ref var published = ref segment.Events[segment.IndexOf(position)];
+        published = published.Erased;
+        header.Bytes += _segments.Save(segment);
+        state.Put(_header, header);
+        return segment.Bytes;
     }
 
     /// <summary>Returns true if this log has had the position, and still keeps all later events.</summary>
@@ -227,105 +193,192 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// </summary>
     public EventPosition LatestOf(string? key)
     {
-        if (key is null)
-            return Latest;
-        return state.Keys(IndexOf(key), isDescending: true).FirstOrDefault() is { } newest
-            ? EventPosition.Parse(newest)
-            : BoundsOf(Load(), key).Start;
+        var header = Load();
+        return key is null ? header.Latest : Max(MarkerOf(header, key).Position, header.GenerationStart);
     }
 
     /// <summary>Reads the next page of events.</summary>
     /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
-    /// <param name="limit">How many events at most.</param>
-    public EventPage Read(string? key, EventPosition? after, int limit = MaxPageEvents)
+    public EventPage Read(string? key, EventPosition? after)
     {
-        var header = Load();
-        var (dropped, start) = BoundsOf(header, key);
-        var position = after ?? start;
-        if (position != dropped && position != start && !Accepts(header, position))
-        {
-            return position < header.Dropped
-                ? new([], start, HasMore: false, IsExpired: true)
-                : new([], LatestOf(key), HasMore: false, IsExpired: true, IsForeign: true);
-        }
-
-        var events = new List<GrainEventDocument>();
+        if (after is { } position && FindRefusal(key, position) is { } refusal)
+            return refusal;
+        List<GrainEventDocument> events = [];
         var bytes = 0;
-        var from = position.ToSortable() + AfterSlash;
-        foreach (
-            var entry in key is null
-                ? state.Keys(_prefix, from)
-                : state.Keys(IndexOf(key), from).Select(indexed => $"{indexed}/{key}")
-        )
+        foreach (var published in AsVisible(key is null ? After(after ?? default) : After(key, after ?? default)))
         {
-            if (bytes > MaxPageBytes || events.Count == limit)
-                return new(events, events[^1].Position, HasMore: true, IsExpired: false);
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            events.Add(
-                AsVisible(state.GetExisting<StoredEvent>(_prefix + entry, "an indexed event is kept")).ToDocument()
-            );
-            bytes += ServiceJson.Encode(events[^1]).Length;
+            var document = published.ToDocument();
+            bytes += document.GetMaxJsonBytes();
+            if (events is [.., var last] && (bytes > MaxPageBytes || events.Count == MaxPageEvents))
+                return new(events, last.Position, HasMore: true, IsExpired: false);
+            events.Add(document);
         }
 
-        return new(events, events is [.., var last] ? last.Position : LatestOf(key), HasMore: false, IsExpired: false);
+        return new(events, LatestOf(key), HasMore: false, IsExpired: false);
     }
 
-    private static (EventPosition Position, string Key) Split(string entry) =>
-        entry.Split('/', 2) is [var position, var key]
-            ? (EventPosition.Parse(position), key)
-            : throw new FormatException($"{entry} is not the key of an event.");
+    /// <summary>True if <see cref="Read"/> would accept the position, and find no event.</summary>
+    public bool IsAtEnd(string? key, EventPosition position) =>
+        position >= (key is null ? Latest : MarkerOf(Load(), key).Position) && FindRefusal(key, position) is null;
 
-    private StoredEvent AsVisible(StoredEvent stored) =>
-        (_hasErasures ??= state.Keys($"{HistorySweeper.Erasures}{log}/").Any())
-        && stored.Position <= new HistorySweeper(state).FindErasure(new(log, stored.Key))?.Through
-            ? stored.Erased
-            : stored;
+    /// <summary>Returns the page for a reader that may have missed events; null if it has missed none.</summary>
+    public EventPage? FindRefusal(string? key, EventPosition position)
+    {
+        var header = Load();
+        if (key is not null && position == MarkerOf(header, key).Position)
+            return null; // most readers of a key are here, and need no segment
+        if (Accepts(header, position))
+            return null;
+        if (position > header.Dropped)
+            return new([], LatestOf(key), HasMore: false, IsExpired: true, IsForeign: true);
+
+        // A reader after the key's last dropped event has missed nothing. But the log must know its position.
+        var dropped =
+            key is null ? header.Dropped
+            : FindNext(key, header.Dropped).TryPeek(out var oldest) ? oldest.Previous
+            : MarkerOf(header, key).Position;
+        var valid = Array.FindAll([dropped, header.Forgotten, header.GenerationStart], known =>
+            known >= dropped && known <= header.Dropped
+        );
+        return valid.Contains(position) ? null : new([], valid.Max(), HasMore: false, IsExpired: true);
+    }
+
+    private static EventPosition Max(EventPosition left, EventPosition right) => left > right ? left : right;
+
+    private static bool IsIndexed(StoredEvent published) =>
+        published.Number > 0 && published.Number % IndexInterval == 0;
+
+    private static byte[] EncodeLimited(StoredEvent published)
+    {
+        var stored = StoredRecords.Encode(published);
+        // A page must hold the event as JSON, where an escape takes six bytes.
+        var size = stored.Length is > MaxEventBytes / 8 and <= MaxEventBytes
+            ? ServiceJson.Encode(published.ToDocument() with { Stored = null }).Length
+            : stored.Length;
+        return size <= MaxEventBytes
+            ? stored
+            : throw new OperationRejectedException(
+                $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
+            );
+    }
+
+    private IEnumerable<StoredEvent> After(string key, EventPosition position)
+    {
+        while (FindNext(key, position) is { Count: > 0 } events)
+        {
+            foreach (var published in events)
+            {
+                position = published.Position;
+                yield return published;
+            }
+        }
+    }
+
+    /// <summary>Makes an event the newest of its key, and returns it encoded.</summary>
+    private byte[] Link(Header header, StoredEvent published, ICollection<string> topics)
+    {
+        var previous = MarkerOf(header, published.Key);
+        published = published with { Previous = previous.Position, Number = previous.Number + 1 };
+        var stored = EncodeLimited(published); // before any write, because a grain may catch the refusal
+        var marker = MarkerKeyOf(header.Generation, published.Key);
+        state.Put(marker, new Marker(published.Position, published.Number));
+        if (previous.Position <= header.GenerationStart)
+            header.GenerationBytes += Encoding.UTF8.GetByteCount(marker) + MarkerBytes;
+        if (IsIndexed(published))
+            state.PutBytes(IndexKeyOf(published), [0]);
+        topics.Add($"{log}/{published.Key}");
+        return stored;
+    }
+
+    private void DropOldest(Header header)
+    {
+        var oldest = _segments.Load(header.Head++);
+        var indexed = Array.FindAll(oldest.Events, IsIndexed);
+        GrainMeter.Charge(GrainPrices.StepsPerExpiredEvent * (1 + indexed.Length));
+        foreach (var published in indexed)
+            state.DeleteExisting(IndexKeyOf(published), "the index has its share of a key's events");
+        _segments.Delete(oldest);
+        header.Bytes -= oldest.Bytes + (OverheadBytes * oldest.Events.Length);
+        header.Dropped = oldest.Events[^1].Position;
+    }
+
+    private void BeginGeneration(Header header)
+    {
+        state.DeletePrefix(MarkerKeyOf(header.Generation - 1, key: ""));
+        header.Generation++;
+        header.GenerationBytes = 0;
+        header.Forgotten = header.GenerationStart;
+        header.GenerationStart = header.Latest;
+    }
+
+    private IEnumerable<StoredEvent> AsVisible(IEnumerable<StoredEvent> events)
+    {
+        var erased = Load().Erased;
+        return events.Select(stored =>
+            stored.Position <= erased
+            && stored.Position <= new HistorySweeper(state).FindErasure(new(log, stored.Key))?.Through
+                ? stored.Erased
+                : stored
+        );
+    }
 
     private bool Accepts(Header header, EventPosition position) =>
         position == header.Latest
         || position == header.Dropped
-        || (position > header.Dropped && state.Keys($"{_prefix}{position.ToSortable()}/").Any());
+        || (
+            position > header.Dropped
+            && position < header.Latest
+            && _segments.Find(position, header.Head, header.Tail).IndexOf(position) >= 0
+        );
 
-    /// <summary>
-    /// Returns the two positions from which a reader gets all kept events of a key and misses none. No event of the key
-    /// was dropped after <c>Dropped</c>. <c>Start</c> is the same or later, and stays valid for longer.
-    /// </summary>
-    private (EventPosition Dropped, EventPosition Start) BoundsOf(Header header, string? key)
+    private Marker MarkerOf(Header header, string key) =>
+        state.Get<Marker>(MarkerKeyOf(header.Generation, key))
+        ?? (header.Generation > 0 ? state.Get<Marker>(MarkerKeyOf(header.Generation - 1, key)) : null)
+        ?? new(header.Forgotten, Number: 0);
+
+    private string MarkerKeyOf(long generation, string key) =>
+        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{log}/{generation}/{key}");
+
+    private string IndexOf(string key) => IndexPrefix + new GrainPath(log, key).Prefix;
+
+    private string IndexKeyOf(StoredEvent published) => IndexOf(published.Key) + published.Position.ToSortable();
+
+    private Header Load() => state.Get<Header>(_header) ?? new();
+
+    /// <summary>The newest event of a key.</summary>
+    [StoredAsArray]
+    private sealed record Marker(EventPosition Position, long Number);
+
+    [StoredAsArray]
+    private sealed class Header
     {
-        if (key is null)
-            return (header.Dropped, header.Dropped);
-        var generation = header.Total / capacity;
-        var marker = state.FindBytes(MarkersOf(generation) + key) ?? state.FindBytes(MarkersOf(generation - 1) + key);
-        var dropped = marker is { } stored ? state.Decode<EventPosition>(stored) : header.Forgotten;
-        return (dropped, dropped > header.GenerationStart ? dropped : header.GenerationStart);
+        public int Bytes { get; set; }
+
+        /// <summary>The number of the oldest segment.</summary>
+        public long Head { get; set; }
+
+        /// <summary>The number of the newest segment.</summary>
+        public long Tail { get; set; }
+
+        /// <summary>The newest event that is no longer kept.</summary>
+        public EventPosition Dropped { get; set; }
+
+        /// <summary>No later event waits for its erasure.</summary>
+        public EventPosition Erased { get; set; }
+
+        public EventPosition Latest { get; set; }
+
+        public long Generation { get; set; }
+
+        /// <summary>The size of the current generation's markers.</summary>
+        public long GenerationBytes { get; set; }
+
+        /// <summary>What <see cref="Latest"/> was when the current generation began.</summary>
+        public EventPosition GenerationStart { get; set; }
+
+        /// <summary>The same for the previous generation. No event up to here has a marker.</summary>
+        public EventPosition Forgotten { get; set; }
     }
-
-    /// <returns>By how many bytes the generation has grown.</returns>
-    private int PutMarker(string marker, EventPosition dropped)
-    {
-        var isNew = !state.Contains(marker);
-        state.Put(marker, dropped);
-        return isNew ? Encoding.UTF8.GetByteCount(marker) + MarkerBytes : 0;
-    }
-
-    private string MarkersOf(long generation) =>
-        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{log}/{generation}/");
-
-    private string IndexOf(string key) => $"~event-of/{new GrainPath(log, key).Prefix}";
-
-    private Header Load() => state.Get<Header>(_header) ?? new(0, default, default, 0);
-
-    /// <param name="Dropped">The position of the newest event that is no longer kept.</param>
-    /// <param name="Total">The bytes of all markers ever added, which give the number of their generation.</param>
-    /// <param name="GenerationStart">What <paramref name="Dropped"/> was when the current generation began.</param>
-    /// <param name="Forgotten">The same for the previous generation. No event up to here has a marker.</param>
-    private sealed record Header(
-        int Bytes,
-        EventPosition Dropped,
-        EventPosition Latest,
-        long Total,
-        EventPosition GenerationStart = default,
-        EventPosition Forgotten = default
-    );
 }

@@ -56,8 +56,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
                 transaction.Kind == InvocationKind.Read ? null : transaction.Ordered,
                 hasWritten: false
             );
-        var isForeign =
-            seen is { } position && !_log.Accepts(position) && _log.Read(key: null, seen, limit: 1).IsForeign;
+        var isForeign = seen is { } position && _log.FindRefusal(key: null, position) is { IsForeign: true };
         return new(_log.Latest, isForeign ? null : read(this));
     }
 
@@ -68,8 +67,9 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
             return new([], _log.Latest, IsExpired: after is not null);
         using var page = MessagePackBuffer.Rent();
         HashSet<string> listed = [];
-        foreach (var (changedAt, key) in _log.KeysAfter(position))
+        foreach (var change in _log.After(position))
         {
+            var key = change.Key;
             if (Invalidates(key))
                 return new([], _log.Latest, IsExpired: true);
             if (Locate(key) is { } location && listed.Add(key))
@@ -79,7 +79,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
             }
 
             if (IsFull(page))
-                return new(page.Bytes.WrittenSpan.ToArray(), EventPosition.Parse($"{changedAt}"), IsExpired: false);
+                return new(page.Bytes.WrittenSpan.ToArray(), change.Position, IsExpired: false);
         }
 
         return new(page.Bytes.WrittenSpan.ToArray(), _log.Latest, IsExpired: false);

@@ -26,7 +26,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         Subscriptions.ByStream,
         "~outbox-for/",
         "~outbox-count/",
-        "~event-of/",
+        "~event-dropped/", // only in exports of 1.0.0-rc.2
+        EventLog.IndexPrefix,
         EventLog.HeaderPrefix,
         EventLog.MarkerPrefix,
         HistorySweeper.Prefix,
@@ -75,7 +76,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
         if (text.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal))
             _logs.Add(text[EventLog.HeaderPrefix.Length..]);
-        if (Derived.Any(prefix => text.StartsWith(prefix, StringComparison.Ordinal)))
+        if (IsDerived(text))
             return; // derived data is rebuilt from the other lines
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
@@ -109,9 +110,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
     public void EndWriting(Action save)
     {
-        // No row of an index is imported, and a new index may get the prefix of a deleted one.
+        // No derived row is imported, and a new index or generation of markers may get the prefix of a deleted one.
         _hidden.RemoveAll(static prefix =>
-            prefix.AsSpan().TrimStart(ServiceState.FurtherPart).StartsWith(Encoding.UTF8.GetBytes(IndexCatalog.Prefix))
+            IsDerived(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))
         );
         _hidden.ForEach(prefix => store.DeletePrefix(prefix));
         foreach (var keys in _fragmented.Chunk(JoinedPerSave))
@@ -173,6 +174,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>Records the schemas, after the second pass.</summary>
     public void EndChecking() => new SchemaStore(_state, classes).RecordImported(Missing);
 
+    private static bool IsDerived(string key) =>
+        Derived.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+
     private static string KeyOf(Row entry) =>
         Utf8.IsValid(entry.KeySpan)
             ? Encoding.UTF8.GetString(entry.KeySpan)
@@ -228,6 +232,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
+        else if (Begins(EventSegments.Prefix) && json is [(byte)'[', ..])
+            LeftOut += JsonElement.Parse(json).GetArrayLength();
         else if (Transient.Any(Begins))
             LeftOut++;
         else

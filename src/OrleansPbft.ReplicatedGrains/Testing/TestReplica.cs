@@ -127,7 +127,20 @@ internal sealed class TestReplica : IGrainServiceObserver
                 new ServiceState(store).PutBytes(key, value.Entry.Value.Span);
         }
 
+        RemoveOutdatedLogs(new(store));
         return store.State;
+    }
+
+    /// <summary>Up to 1.0.0-rc.2, the header of a log was a map. Those events are left out, as in a cluster's import.</summary>
+    private static void RemoveOutdatedLogs(ServiceState state)
+    {
+        const string Logs = "~event"; // begins all their keys
+        if (
+            state
+                .RangeBytes(EventLog.HeaderPrefix)
+                .Any(static header => StoredForm.TryToJson(header.Bytes) is [(byte)'{', ..])
+        )
+            Array.ForEach([.. state.Keys(Logs)], key => state.Delete(Logs + key));
     }
 
     public string Export() => Export(_service.State);

@@ -124,12 +124,13 @@ public sealed class HistoryStorageTests
     }
 
     [Theory]
-    [InlineData("\"last\":2", "\"last\":3", "entry 3 is missing")]
-    [InlineData("\"last\":2", "\"last\":1", "counts no such entry")]
-    [InlineData("\"days\":1", "\"days\":-1", "out of range")]
-    [InlineData("\"events\":[]", "\"events\":[null]", "lists of changes and events")]
-    [InlineData("\"time\":", "\"time\":-", "valid time")]
-    [InlineData("\"method\":\"Raise\"", "\"method\":null", "method")]
+    [InlineData("[2,0,0,", "[3,0,0,", "entry 3 is missing")]
+    [InlineData("[2,0,0,", "[1,0,0,", "counts no such entry")]
+    [InlineData("[2,0,0,1,1,", "[2,0,0,1,-1,", "out of range")]
+    [InlineData("]],[],", "]],[null],", "lists of changes and events")]
+    [InlineData("\"json\":[1", "\"json\":[-1", "valid time")]
+    [InlineData("\"Raise\"", "null", "method")]
+    [InlineData("[2,0,0,", "[2,0,", "[last, erased, expired, period, days, due]")]
     [InlineData("\"grain\":\"Gauge\"", "\"grain\":7", "cannot be read")]
     public void An_import_refuses_a_damaged_history(string sound, string damaged, string reason)
     {

@@ -1,0 +1,41 @@
+using System.Runtime.CompilerServices;
+using MessagePack;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Marks a record of this library that calls write so often that it has an <see cref="ArrayRecordCodec{T}"/>.</summary>
+[AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct)]
+internal sealed class StoredAsArrayAttribute : Attribute;
+
+/// <summary>Stores the fields of a record as an array, because their names would take half of its bytes and time.</summary>
+internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
+{
+    private readonly MemberSet<T> _members = new(Member.Of(typeof(T), static owner => owner == typeof(object)), codecs);
+
+    public override IEnumerable<(string Step, Codec Codec)> Children => _members.Children;
+
+    public override string Shape => $"[{string.Join(", ", _members.Members.Select(static member => member.Name))}]";
+
+    public override void WriteValue(ref ValueEncoder encoder, T value)
+    {
+        var write = _members.Access.Write;
+        encoder.Pack.WriteArrayHeader(_members.Members.Length);
+        for (var index = 0; index < _members.Members.Length; index++)
+            write(ref encoder, ref value, index);
+    }
+
+    public override T ReadValue(ref ValueDecoder decoder)
+    {
+        if (decoder.Next != MessagePackType.Array || decoder.Pack.ReadArrayHeader() != _members.Members.Length)
+            throw new CodecException($"must have the array {Shape}.");
+        var read = _members.Access.Read;
+        var value = typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
+        for (var index = 0; index < _members.Members.Length; index++)
+            read(ref decoder, ref value, index);
+        return value;
+    }
+
+    public override T? Copy(ref ValueCopier copier, T? value) => copier.GiveUp<T>();
+
+    public override bool Matches(T? snapshot, T? value) => false;
+}

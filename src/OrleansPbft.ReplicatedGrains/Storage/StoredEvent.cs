@@ -1,0 +1,49 @@
+using System.Text.Json;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An entry of an <see cref="EventLog"/>.</summary>
+/// <inheritdoc cref="GrainEventDocument" path="/param"/>
+/// <param name="Time">The agreed time, in microseconds.</param>
+[StoredAsArray]
+internal sealed record StoredEvent(
+    EventPosition Position,
+    long Time,
+    string Key,
+    string Name,
+    Payload Data,
+    string? Namespace = null
+)
+{
+    public const string ErasedName = "$erased";
+
+    /// <summary>What is left of an erased event. Subscribers may still resume at its position.</summary>
+    public StoredEvent Erased =>
+        new(Position, Time, Key, ErasedName, Payload.Null) { Previous = Previous, Number = Number };
+
+    /// <inheritdoc cref="GrainEventDocument.Publisher"/>
+    public string? Publisher { get; init; }
+
+    /// <summary>The <see cref="KnownTypes.NameOf"/> of a stream item or a generic event, for upgrade checks.</summary>
+    public string? Class { get; init; }
+
+    /// <summary>The previous event of the key, or else a dropped position after which the key has had no event.</summary>
+    public EventPosition Previous { get; init; }
+
+    /// <summary>Counts the events that <see cref="Previous"/> links, from 1. It is 0 in a log that is not read by key.</summary>
+    public long Number { get; init; }
+
+    /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
+    public GrainEventDocument ToDocument()
+    {
+        var json = StoredForm.ToJson(Data.Bytes, dropsLabels: true);
+        var hasLabels =
+            Data.Bytes.Contains((byte)StoredForm.LabelMark) && StoredForm.ToJson(Data.Bytes).Length > json.Length;
+        return new(Position, new Instant(Time).ToDateTimeOffset(), Key, Name, JsonElement.Parse(json), Namespace)
+        {
+            Publisher = Publisher,
+            Stored = hasLabels ? Data.Bytes : null,
+        };
+    }
+}
