@@ -19,18 +19,11 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
 
     private ICallRelay Relay => field ??= new CallRelay(client);
 
-    /// <summary>Gives the client its grant, and serves the relay on loopback.</summary>
+    /// <summary>Gives the client its grant.</summary>
     public async Task StartAsync()
     {
         await authority.AllowUsersAsync(client.Id, new(Domain, []));
         Audit.Expect("caller's name", $"user-0@{Domain}", await SignIn(0).GetGrain<IBank>(0).NameOfCaller());
-
-        var builder = WebApplication.CreateEmptyBuilder(new());
-        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
-        builder.Services.AddRoutingCore().AddSingleton(Relay);
-        _app = builder.Build();
-        _app.MapPbftRelay("/");
-        await _app.StartAsync();
     }
 
     /// <summary>Returns a client for each user of a workload. Users who sign are enrolled on their first use.</summary>
@@ -41,6 +34,7 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
             return [.. users.Select(SignIn)];
         if (_keys is [])
         {
+            await ServeRelayAsync();
             _keys.AddRange(users.Select(static _ => ECDsa.Create(ECCurve.NamedCurves.nistP256)));
             await Task.WhenAll(
                 SignersOf(Relay)
@@ -56,6 +50,17 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
         _http.Dispose();
         _keys.ForEach(static key => key.Dispose());
         return _app?.DisposeAsync() ?? default;
+    }
+
+    /// <summary>Serves the relay on loopback. A relay needs a cluster with a ledger.</summary>
+    private async Task ServeRelayAsync()
+    {
+        var builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().UseUrls("http://127.0.0.1:0");
+        builder.Services.AddRoutingCore().AddSingleton(Relay);
+        _app = builder.Build();
+        _app.MapPbftRelay("/");
+        await _app.StartAsync();
     }
 
     private IPbftClient SignIn(int user) =>
