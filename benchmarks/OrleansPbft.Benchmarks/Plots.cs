@@ -65,7 +65,7 @@ internal static class Plots
         plot.HideGrid();
         var longest = Math.Max(1, rows.Max(static row => row.Ours / row.Theirs));
         plot.Axes.SetLimits(0, 1.5 * longest, 0.4 - rows.Count, 0.6); // leaves room for the labels
-        plot.SaveSvg(path, 800, 100 + (28 * rows.Count));
+        plot.SaveSvg(path, 900, 100 + (28 * rows.Count));
     }
 
     /// <summary>Draws the median and the 99th percentile of the latencies, against the offered calls a second.</summary>
