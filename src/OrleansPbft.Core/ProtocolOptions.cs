@@ -203,6 +203,9 @@ public sealed record ProtocolOptions
     /// </summary>
     internal int MinPrefetchedRows { get; init; } = 64;
 
+    /// <summary>From this many grain calls on, only f + 1 replicas are asked first to try a draft. Only tests lower it.</summary>
+    internal int LargeDraftCalls { get; init; } = 8;
+
     /// <summary>How many bytes a replica puts into one answer of a state transfer. Only tests lower it.</summary>
     internal int ChunkBytes { get; init; } = Chunks.MaxBytes;
 

@@ -290,6 +290,9 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="LeaderUpdater.TryAcceptProposals"/>
     public bool TryAcceptProposals(ReadOnlySpan<Effect> effects) => _leader.TryAcceptProposals(effects);
 
+    /// <inheritdoc cref="EndorsementCollector.TryDropLate"/>
+    public bool TryDropLate(Endorsement endorsement) => _collector.TryDropLate(endorsement);
+
     /// <summary>The slots of the message log, in the order of their numbers. Read them only between two steps.</summary>
     public IEnumerable<Slot> Slots => _agreement.Log.SlotsUpTo(_agreement.Log.LastKept);
 

@@ -195,7 +195,8 @@ internal sealed class EpochContext : IReplicaEpoch
         return register;
     }
 
-    internal ReplicaSigner SignerOf(ReplicaId replica) => new(Membership.Id, replica, KeyOf(replica));
+    internal ReplicaSigner SignerOf(ReplicaId replica) =>
+        new(Membership.Id, replica, KeyOf(replica), Signatures.Signatures);
 
     /// <summary>The verifier of a replica of this process. It checks MACs once the replica has started.</summary>
     public EnvelopeVerifier VerifierOf(ReplicaId replica) => _verifiers[replica.Index] ?? Verifier;

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>A grain cannot tell whether its state was decoded, or copied from the cache.</summary>
@@ -42,6 +44,37 @@ public sealed class DecodedStateCacheTests
                 ReferenceEquals(line.Text, line.Note)
             );
     }
+
+    [Fact]
+    public void The_cached_state_is_the_snapshot_of_a_read_at_the_price_of_a_copy()
+    {
+        var stored = _cache.Write(Id, Codec, Lines(50), new());
+        var (warm, cold) = (new CallBudget(), new CallBudget());
+        _cache.BeginTransaction();
+
+        GrainMeter.Use(cold);
+        ValueSnapshot.TryCopy(Codec, new DecodedStateCache().Read(Id, Codec, stored, Reader, target: null));
+        GrainMeter.Use(warm);
+        var lines = (List<Line>)_cache.ReadWithSnapshot(Id, Codec, stored, Reader, target: null, out var snapshot)!;
+        GrainMeter.Use(null);
+
+        Assert.Equal((cold.Steps, cold.Bytes), (warm.Steps, warm.Bytes));
+        Assert.True(snapshot!.Value.Matches(lines, "The state"));
+        lines[7].Price++;
+        _cache.Write(Id, Codec, lines, new()); // must neither recycle the snapshot nor overwrite the stored bytes
+        Assert.False(snapshot.Value.Matches(lines, "The state"));
+        Assert.Equal(Lines(50), Load(_cache, stored).Lines);
+    }
+
+    [Theory]
+    [InlineData(typeof(KeyValuePair<(int, string), OlderLine>), false)]
+    [InlineData(typeof(ImmutableArray<OlderLine>), false)]
+    [InlineData(typeof(ImmutableArray<Line>), true)]
+    [InlineData(typeof(IReadOnlyList<int>), true)]
+    [InlineData(typeof((int, byte[])?), true)]
+    [InlineData(typeof(FalselyImmutable), true)]
+    public void A_value_needs_no_snapshot_only_if_no_part_can_change(Type type, bool canChange) =>
+        Assert.Equal(canChange, Codecs.Of(type).CanChange);
 
     [Fact]
     public void Only_different_transactions_share_strings()
@@ -92,6 +125,12 @@ public sealed class DecodedStateCacheTests
         {
             GrainMeter.Use(null);
         }
+    }
+
+    [Immutable]
+    private sealed class FalselyImmutable
+    {
+        public int Count { get; set; }
     }
 
     private sealed record OlderLine(string Text);

@@ -30,6 +30,9 @@ internal enum Occurrence
     /// <summary>A client accepted a read that was not ordered.</summary>
     ReadsAccepted,
 
+    /// <summary>A client accepted a read that only f + 1 replicas had executed.</summary>
+    PartialReadsAccepted,
+
     ReadsAskedAgain,
 
     /// <summary>A client's read had to be ordered after all.</summary>

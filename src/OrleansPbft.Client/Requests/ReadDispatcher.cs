@@ -22,17 +22,25 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     /// </summary>
     private const int SmallReadWindow = 2;
 
+    /// <summary>
+    /// From this many grain calls on, only f + 1 replicas execute a READ. With fewer calls, or with the cheap operations of
+    /// other services, that saves too little to pay for the probe's signature and for waiting for particular replicas.
+    /// </summary>
+    private const int LargeReadCalls = 8;
+
     private readonly Lock _gate = new(); // guards everything below
     private readonly CallQueue<PendingQuery> _queue;
     private readonly Dictionary<long, OpenRead> _reads = [];
     private readonly DeadlineTimer _timer;
     private volatile ClientContext _context;
+    private ExecutorRotation _rotation;
     private int _queries; // the number of queries that are queued or in flight
     private bool _isDisposed;
 
     public ReadDispatcher(ClientContext context)
     {
         _context = context;
+        _rotation = new(context.Cluster.All, context.Cluster.WeakQuorum);
         _timer = new(context.Time, OnTimer);
         _queue = new(() => _context, _gate, _timer, StartReads);
         context.Mailbox.Add(this);
@@ -105,6 +113,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         {
             _context.Mailbox.Remove(this);
             _context = context;
+            _rotation = new(context.Cluster.All, context.Cluster.WeakQuorum);
             context.Mailbox.Add(this);
             EndAll(static () => null);
         }
@@ -172,8 +181,11 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     {
         while (TakeRead(out var context) is { } read)
         {
+            var probed = context.Cluster.All.Except(read.Machine.Executors);
+            Read? probe;
             try
             {
+                probe = probed.Count == 0 ? null : context.Signer.SignRead(read.Number, []);
                 read.Signed = context.SignerOf(read.Operations).SignRead(read.Number, read.Operations);
             }
             catch (Exception failure)
@@ -184,7 +196,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
                 continue;
             }
 
-            context.Transport.Send(context.Cluster.All, read.Signed.Envelope, traceParent: null);
+            context.Transport.Send(read.Machine.Executors, read.Signed.Envelope, traceParent: null);
+            if (probe is not null)
+                context.Transport.Send(probed, probe.Envelope, traceParent: null);
         }
     }
 
@@ -205,13 +219,24 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             var number = NewNumber();
             var queries = _queue.Take(now, out _);
             var timeout = context.Options.RetransmitAfter;
-            var read = new OpenRead(number, queries, new(context.Cluster, context.Signer.Client, number, now, timeout));
+            var rotation = IsLarge(queries) ? _rotation : null;
+            var machine = new QuorumRead(context.Cluster, context.Signer.Client, number, now, timeout, rotation);
+            var read = new OpenRead(number, queries, machine);
             foreach (var query in queries)
                 query.Read = read;
             _reads.Add(number, read);
             _timer.FireBy(read.Machine.Due, now);
             return read;
         }
+    }
+
+    private bool IsLarge(PendingQuery[] queries)
+    {
+        var services = _context.Info.Services;
+        return queries.Sum(static query => query.Operations.Length) >= LargeReadCalls
+            && (services.Count == 1 ? 0 : ServiceAddress.Find(queries[0].Operations[0].Span, services.Count))
+                is { } index
+            && services[index] == GrainCall.Service;
     }
 
     private void Send(OpenRead read, ReplicaSet to)

@@ -39,7 +39,8 @@ internal sealed record AcceptedRead(
 /// without ordering, and what to do if they are not.
 /// </summary>
 /// <remarks>
-/// <para>The class neither sends nor signs. Its host begins by sending the read to all replicas.</para>
+/// <para>The class neither sends nor signs. Its host begins by sending the read to the <see cref="Executors"/>, and a
+/// probe to all other replicas.</para>
 /// <para><b>The rule.</b> Each answer has two sequence numbers. <c>Executed</c> names the state that the results come
 /// from. <c>Prepared</c> is the highest number that the replica had ever prepared when the read arrived. Once a quorum
 /// has answered, the <i>bound</i> is the lowest number such that a quorum reported a <c>Prepared</c> at or below it. A
@@ -59,23 +60,43 @@ internal sealed record AcceptedRead(
 /// Byzantine replicas that report absurd numbers are then ignored. At worst they make the client order its read.
 /// Answers of the first round still count in the second, because they too came after the read began. So the replicas
 /// need only catch up with the first round's bound, not with everything prepared since.</para>
+/// <para><b>f + 1 executors will do.</b> The bound needs no results, so the answers to probes count for it. If the
+/// executors' results are late, old or different, the read goes to all replicas, and still has both its rounds.</para>
 /// </remarks>
 /// <param name="number">The read's number, never used before by this client.</param>
 /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
-internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long number, Instant now, TimeSpan timeout)
+/// <param name="rotation">Chooses f + 1 executors, and is told how they did. Null to let all replicas execute.</param>
+internal sealed class QuorumRead(
+    ClusterSize cluster,
+    ClientId client,
+    long number,
+    Instant now,
+    TimeSpan timeout,
+    ExecutorRotation? rotation = null
+)
 {
     private readonly ClusterSize _cluster = cluster;
     private readonly TimeSpan _pause = timeout / 64;
+    private readonly Instant _began = now;
+    private readonly ExecutorRotation? _rotation = rotation;
     private readonly Instant _giveUpAt = now.Plus(timeout);
     private readonly ReadReply?[] _newest = new ReadReply?[cluster.Replicas];
     private readonly long[] _prepared = new long[cluster.Replicas];
     private ReplicaSet _answered; // since the read began
+    private ReplicaSet _withResults; // those of _answered whose newest answer is not that to a probe
     private ReplicaSet _answeredThisRound; // since the read was last sent
     private ReplicaSet _refusedThisRound;
     private TimeSpan _retryAfter = TimeSpan.MaxValue;
     private Instant _resendAt = Instant.Never;
+    private bool _wasSentToAll;
     private bool _wasResent;
     private bool _isOver;
+
+    /// <summary>The replicas that are asked for results first.</summary>
+    public ReplicaSet Executors { get; } = rotation?.Next() ?? cluster.All;
+
+    /// <summary>True while only some replicas have been asked for results.</summary>
+    public bool IsPartial => !_wasSentToAll && Executors != _cluster.All;
 
     /// <summary>When to call <see cref="Tick"/>.</summary>
     public Instant Due => Instant.Min(_resendAt, _giveUpAt);
@@ -106,6 +127,12 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
         }
         else
         {
+            if (
+                IsPartial
+                && Executors.Except(_withResults).Contains(reply.Sender)
+                && reply.Status == ReadStatus.Answered
+            )
+                _rotation!.OnAnswered(reply.Sender, now.Since(_began));
             Record(reply);
             if (FindAcceptable() is { } acceptable)
                 return Accept(acceptable);
@@ -119,19 +146,24 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
     {
         if (_isOver)
             return ReadStep.Wait;
-        if (now >= _giveUpAt)
-            return End(ReadStep.Order);
-        return now < _resendAt ? ReadStep.Wait : Resend();
+        if (now < _giveUpAt)
+            return now < _resendAt ? ReadStep.Wait : Resend(now);
+        GiveUpExecutors(now);
+        return End(ReadStep.Order);
     }
 
     private void Record(ReadReply reply)
     {
         var i = reply.Sender.Index;
-        _answeredThisRound = _answeredThisRound.With(reply.Sender);
+        var hasResults = reply.Status == ReadStatus.Answered;
+        if (hasResults || IsPartial)
+            _answeredThisRound = _answeredThisRound.With(reply.Sender);
         if (!_answered.Contains(reply.Sender) || reply.Prepared.Value < _prepared[i])
             _prepared[i] = reply.Prepared.Value;
-        if (_newest[i] is not { } known || reply.Executed >= known.Executed)
+        if (!_withResults.Contains(reply.Sender) || (hasResults && reply.Executed >= _newest[i]!.Executed))
             _newest[i] = reply;
+        if (hasResults)
+            _withResults = _withResults.With(reply.Sender);
         _answered = _answered.With(reply.Sender);
     }
 
@@ -144,12 +176,12 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
         if (_answered.Count < _cluster.Quorum)
             return null;
         var bound = QuorumPrepared();
-        foreach (var candidate in _answered)
+        foreach (var candidate in _withResults)
         {
             var results = _newest[candidate.Index]!.Results;
             var agreed = ReplicaSet.Empty;
             var sequence = new SequenceNumber(long.MaxValue);
-            foreach (var other in _answered)
+            foreach (var other in _withResults)
             {
                 var reply = _newest[other.Index]!;
                 if (reply.Executed.Value < bound || !reply.Results.Span.SequenceEqual(results.Span))
@@ -195,6 +227,8 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
     private ReadStep Accept(AcceptedRead acceptable)
     {
         Accepted = acceptable;
+        if (IsPartial)
+            _rotation!.OnSufficed();
         return End(ReadStep.Accept);
     }
 
@@ -215,15 +249,23 @@ internal sealed class QuorumRead(ClusterSize cluster, ClientId client, long numb
             : haveAllReplied ? TimeSpan.Zero
             : _pause;
         _resendAt = Instant.Min(_resendAt, now.Plus(pause));
-        return now >= _resendAt ? Resend() : ReadStep.Wait;
+        return now >= _resendAt ? Resend(now) : ReadStep.Wait;
     }
 
     private bool IsRefused => _refusedThisRound.Count > _cluster.Replicas - _cluster.Quorum;
 
-    private ReadStep Resend()
+    private void GiveUpExecutors(Instant now)
+    {
+        if (IsPartial)
+            _rotation!.OnFailed(Executors.Except(_withResults), now.Since(_began));
+        _wasSentToAll = true;
+    }
+
+    private ReadStep Resend(Instant now)
     {
         Invariant.Require(!_wasResent, "a read is resent at most once");
-        _wasResent = true;
+        _wasResent = !IsPartial;
+        GiveUpExecutors(now);
         _resendAt = Instant.Never;
         _answeredThisRound = ReplicaSet.Empty;
         _refusedThisRound = ReplicaSet.Empty;

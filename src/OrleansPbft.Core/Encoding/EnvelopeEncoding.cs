@@ -89,6 +89,13 @@ internal static class EnvelopeEncoding
     /// </summary>
     public static bool IsRequest(ReadOnlySpan<byte> envelope) => KindOf(envelope) == MessageKind.Request;
 
+    /// <summary>Reads, unverified, an ENDORSEMENT. Returns null for any other envelope.</summary>
+    public static Endorsement? PeekEndorsement(ReadOnlyMemory<byte> envelope, WireLimits limits) =>
+        KindOf(envelope.Span) == MessageKind.Endorsement
+        && EnvelopeFrame.TryRead(envelope, limits, out var frame) == RejectReason.None
+            ? Endorsement.TryRead(frame)
+            : null;
+
     /// <summary>
     /// Reads, unverified, the client's key and the session of a REQUEST or the number of a READ, and whether the tag
     /// has MACs beside the signature. Returns null for any other envelope.

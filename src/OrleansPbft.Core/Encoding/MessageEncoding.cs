@@ -277,7 +277,7 @@ internal static class MessageEncoding
     {
         read = null;
         var reader = new WireReader(frame.Body);
-        if (!reader.TryReadInt64(out var number) || number < 1 || !reader.TryReadLength(out var count) || count == 0)
+        if (!reader.TryReadInt64(out var number) || number < 1 || !reader.TryReadLength(out var count))
             return RejectReason.Malformed;
         var reason = TryReadOperations(ref reader, count, limits, out var operations);
         if (reason == RejectReason.None)
@@ -454,7 +454,7 @@ internal static class MessageEncoding
             || !reader.TryReadNumber(min: 0, out var executed)
             || !reader.TryReadNumber(min: 0, out var prepared)
             || !reader.TryReadByte(out var status)
-            || (ReadStatus)status is < ReadStatus.Answered or > ReadStatus.Busy
+            || (ReadStatus)status is < ReadStatus.Answered or > ReadStatus.Probed
             || !reader.TryReadLength(out var length)
         )
             return RejectReason.Malformed;

@@ -54,10 +54,7 @@ internal readonly record struct CallOutcome(
     {
         var changes = new RowChange[Writes.Count];
         for (var i = 0; i < changes.Length; i++)
-        {
-            var removal = Row.Removal(Writes[i].Key.Span);
-            changes[i] = new(table.Get(removal.KeySpan) ?? removal, removal);
-        }
+            changes[i] = new(table.Find(Writes[i].Key.Span, lease: null), After: default);
 
         using var source = new DeltaSource(changes);
         var value = new ArrayBufferWriter<byte>();
@@ -65,7 +62,11 @@ internal readonly record struct CallOutcome(
         {
             var (key, version, delta) = Writes[i];
             if (delta.IsEmpty)
+            {
+                changes[i] = changes[i] with { After = Row.Removal(key.Span) };
                 continue;
+            }
+
             value.ResetWrittenCount();
             ValueDelta.Apply(delta, source.Bytes.Span, value);
             changes[i] = changes[i] with { After = new(key.Span, version, value.WrittenSpan) };

@@ -11,6 +11,14 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 {
     private readonly List<Endorsement> _endorsements = []; // the first of each replica
     private readonly SequenceNumber[] _lastLate = new SequenceNumber[context.Options.Cluster.Replicas];
+    private readonly ExecutorRotation _rotation = new(
+        context.Options.Cluster.All.Without(context.Self),
+        context.Options.Cluster.MaxFaulty,
+        turn: 2 * context.Options.RequestTimeout
+    );
+    private ReplicaSet _unasked; // the peers that were not sent the draft
+    private ReplicaSet _endorsers;
+    private Instant _askAllAt;
     private SequenceNumber _lastDrafted;
     private Draft? _draft;
     private Verdict? _verdict; // set while this replica lacks the accepted outcomes
@@ -19,33 +27,45 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
     private bool _isWaiting; // the endorsements so far would fail a call, but further ones may save it
     private ReplicaSet _silent; // were waited for in vain, and have endorsed nothing since
 
-    public override Instant NextDue => _isWaiting ? _waitEnds : Instant.Never;
+    public override Instant NextDue =>
+        IsPartial ? _askAllAt
+        : _isWaiting ? _waitEnds
+        : Instant.Never;
 
     public override bool HasOpenWork => _draft is not null;
 
+    /// <summary>True while only f + 1 replicas have the draft (ADR 0084).</summary>
+    private bool IsPartial => _unasked.Count > 0;
+
+    /// <summary>The replicas that have the draft, and have not endorsed it.</summary>
+    private ReplicaSet Awaited => Cluster.All.Except(_unasked).Except(_endorsers);
+
+    private TimeSpan Timeout => TimeSpans.Min(Options.RequestTimeout, Options.ViewChangeTimeout);
+
+    /// <summary>Begins to collect. The leader has broadcast a small draft, and has sent a large draft only to us.</summary>
     public void OnOwnDraft(Draft draft)
     {
         Reset();
         _draft = draft;
         _draftedAt = Now;
         _lastDrafted = draft.Sequence;
+        if (services.CountTried(draft.Batch) < Options.LargeDraftCalls)
+            return;
+        var peers = Cluster.All.Without(Self);
+        var asked = Replica.NeedsState ? peers : _rotation.Next();
+        _unasked = peers.Except(asked);
+        // Only a trial pauses a backup's time-outs, so all backups must get a slow draft well before they suspect us.
+        _askAllAt = Now.Plus(Timeout / 8);
+        Send(draft, asked);
     }
 
     public void OnEndorsement(Endorsement endorsement)
     {
         _silent = _silent.Without(endorsement.Sender);
-        if (
-            _draft is not { } draft
-            || endorsement.Sequence != draft.Sequence
-            || endorsement.Draft != draft.Batch.Digest
-        )
+        if (FindDraft(endorsement) is not { } draft)
         {
-            // Most endorsements arrive after the verdict. An ignored message is charged to its sender's share of our
-            // time, so one late endorsement for each replica and slot is dropped without that report.
-            if (endorsement.Sequence > _lastDrafted || endorsement.Sequence <= _lastLate[endorsement.Sender.Index])
+            if (!TryDropLate(endorsement))
                 Ignore(IgnoreReason.NotWanted, endorsement.Sender);
-            else
-                _lastLate[endorsement.Sender.Index] = SequenceNumber.Max(endorsement.Sequence, LowWatermark);
             return;
         }
 
@@ -57,8 +77,32 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 
         // The verdict prefers earlier endorsements. Our own goes first, because its outcomes need no fetch.
         _endorsements.Insert(endorsement.Sender == Self ? 0 : _endorsements.Count, endorsement);
+        _endorsers = _endorsers.With(endorsement.Sender);
         LimitWait();
+        if (IsPartial)
+            ScheduleAskingAll(draft, endorsement);
         Decide(draft);
+    }
+
+    /// <summary>Returns true for a replica's first endorsement after the verdict, which can change nothing.</summary>
+    /// <remarks>
+    /// Most endorsements are late, so the host asks before it verifies one (ADR 0084). Only the first for each replica and
+    /// slot is free. Further ones are verified and ignored, and so are charged to their sender's share of our time.
+    /// </remarks>
+    public bool TryDropLate(Endorsement endorsement)
+    {
+        if (!Cluster.Contains(endorsement.Sender))
+            return false;
+        ref var lastLate = ref _lastLate[endorsement.Sender.Index];
+        if (
+            FindDraft(endorsement) is not null
+            || _silent.Contains(endorsement.Sender)
+            || endorsement.Sequence > _lastDrafted
+            || endorsement.Sequence <= lastLate
+        )
+            return false;
+        lastLate = SequenceNumber.Max(endorsement.Sequence, LowWatermark);
+        return true;
     }
 
     /// <summary>Takes outcomes from any peer, if they have the digest that the verdict has accepted.</summary>
@@ -79,11 +123,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         if (_draft is not { } draft)
             return;
         FetchOutcomes();
-        foreach (var peer in Cluster.All.Without(Self))
-        {
-            if (!HasEndorsed(peer))
-                Emit(Effect.Send(peer, draft));
-        }
+        Send(draft, Awaited.Without(Self));
     }
 
     public override void Poll()
@@ -94,13 +134,39 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         {
             Reset();
         }
+        else if (IsPartial && Now >= _askAllAt)
+        {
+            // A peer is not to blame while our own trial takes as long.
+            _rotation.OnFailed(HasEndorsed(Self) ? Awaited : ReplicaSet.Empty, Now.Since(_draftedAt));
+            Send(draft, _unasked);
+            _unasked = ReplicaSet.Empty;
+        }
         else if (Now >= NextDue)
         {
-            _silent = _endorsements.Aggregate(Cluster.All, static (rest, endorsement) =>
-                rest.Without(endorsement.Sender)
-            );
+            _silent = Awaited;
             Decide(draft);
         }
+    }
+
+    private void Send(Draft draft, ReplicaSet to)
+    {
+        foreach (var peer in to)
+            Emit(Effect.Send(peer, draft));
+    }
+
+    /// <summary>
+    /// Has all peers asked at once if a trial is unfinished, or if the last chosen replica brings no verdict. Otherwise the chosen
+    /// peers get as long again as our own trial took.
+    /// </summary>
+    private void ScheduleAskingAll(Draft draft, Endorsement endorsement)
+    {
+        var waited = Now.Since(_draftedAt);
+        var calls = services.CountTried(draft.Batch);
+        _rotation.OnAnswered(endorsement.Sender, waited);
+        if (endorsement.After(calls) is null || Awaited.Count == 0)
+            _askAllAt = Now;
+        else if (endorsement.Sender == Self)
+            _askAllAt = Instant.Min(_askAllAt, Now.Plus(TimeSpans.Max(waited, Timeout / 64)));
     }
 
     /// <summary>Sets how long a failure that is avoidable waits for further endorsements.</summary>
@@ -113,11 +179,10 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
     /// </remarks>
     private void LimitWait()
     {
-        var timeout = TimeSpans.Min(Options.RequestTimeout, Options.ViewChangeTimeout);
         if (_endorsements.Count == 1)
-            _waitEnds = Now.Plus(timeout / 2);
+            _waitEnds = Now.Plus(Timeout / 2);
         if (_endorsements.Count == Cluster.Replicas - Cluster.MaxFaulty)
-            _waitEnds = Instant.Min(_waitEnds, Now.Plus(TimeSpans.Max(Now.Since(_draftedAt), timeout / 20)));
+            _waitEnds = Instant.Min(_waitEnds, Now.Plus(TimeSpans.Max(Now.Since(_draftedAt), Timeout / 20)));
     }
 
     private void Decide(Draft draft)
@@ -141,10 +206,16 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         _draft = null;
         _verdict = null;
         _isWaiting = false;
+        _unasked = _endorsers = ReplicaSet.Empty;
         _endorsements.Clear();
     }
 
-    private bool HasEndorsed(ReplicaId replica) => _endorsements.Exists(endorsement => endorsement.Sender == replica);
+    private Draft? FindDraft(Endorsement endorsement) =>
+        _draft is { } open && open.Sequence == endorsement.Sequence && open.Batch.Digest == endorsement.Draft
+            ? open
+            : null;
+
+    private bool HasEndorsed(ReplicaId replica) => _endorsers.Contains(replica);
 
     /// <summary>Asks all endorsers of the accepted outcomes. At least one of those replicas is correct.</summary>
     private void FetchOutcomes()
@@ -160,6 +231,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             .OrderBy(static endorsement => endorsement.Sender.Index)
             .Select(static endorsement => endorsement.Envelope);
         var outcome = new BatchOutcome(proof[0].Base, outcomes[..accepted], failsNext, [.. envelopes]);
+        if (IsPartial)
+            _rotation.OnSufficed();
         Raise(new ReplicaEvent.DraftEndorsed(BatchEncoding.Encode(_draft!.Batch, outcome)));
         Reset();
     }

@@ -50,7 +50,7 @@ internal sealed class ReadHandler(
     {
         if (!CanAnswer)
             return;
-        if (read.Number < 1 || read.Operations.IsEmpty || read.Operations.Length > Options.MaxOperationsPerRequest)
+        if (read.Number < 1 || read.Operations.Length > Options.MaxOperationsPerRequest)
         {
             Ignore(IgnoreReason.OutOfLimits);
             return;
@@ -64,7 +64,9 @@ internal sealed class ReadHandler(
         }
 
         var prepared = Replica.HighestPrepared;
-        if (prepared <= state.LastExecuted || HasGapBelow(prepared))
+        if (read.IsProbe)
+            Send(read, prepared, ReadStatus.Probed, results: default);
+        else if (prepared <= state.LastExecuted || HasGapBelow(prepared))
             Answer(read, prepared);
         else if (TryUseRoom(read, prepared))
             _waiting.Enqueue((read, prepared));

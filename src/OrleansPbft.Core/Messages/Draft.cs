@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨DRAFT, v, n, d⟩ with its batch: the primary asks all replicas to run the batch's grain calls on a copy of their
+/// ⟨DRAFT, v, n, d⟩ with its batch: the primary asks replicas to run the batch's grain calls on a copy of their
 /// state, before it proposes the batch for slot n (ADR 0063).
 /// </summary>
 /// <remarks>A draft is no vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>

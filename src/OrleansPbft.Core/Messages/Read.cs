@@ -24,10 +24,16 @@ internal sealed class Read(
     public long Number { get; } = number;
 
     /// <summary>
-    /// The operations, in order: 1 to <see cref="ProtocolOptions.MaxOperationsPerRequest"/> of them, each opaque to the
+    /// The operations, in order: up to <see cref="ProtocolOptions.MaxOperationsPerRequest"/> of them, each opaque to the
     /// protocol.
     /// </summary>
     public ImmutableArray<ReadOnlyMemory<byte>> Operations { get; } = operations;
+
+    /// <summary>
+    /// True for a <i>probe</i>: a READ without operations, which asks only for the replica's sequence numbers. It has the
+    /// number of a read that other replicas execute.
+    /// </summary>
+    public bool IsProbe => Operations.IsEmpty;
 
     /// <summary>The signed bytes of the message, exactly as received.</summary>
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;

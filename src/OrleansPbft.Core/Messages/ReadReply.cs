@@ -63,4 +63,7 @@ internal enum ReadStatus : byte
     /// The replica has too many reads to answer. <see cref="ReadReply.Results"/> holds the retry hint.
     /// </summary>
     Busy = 2,
+
+    /// <summary>The answer to a probe (<see cref="Read.IsProbe"/>), which has only the sequence numbers.</summary>
+    Probed = 3,
 }

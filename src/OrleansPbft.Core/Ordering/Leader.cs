@@ -355,12 +355,15 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
 
     /// <summary>
     /// Asks all replicas, our own included, to try the grain calls of the next batch (ADR 0063). The batch is proposed
-    /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome.
+    /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome. A large draft goes only to our own replica, whose
+    /// <see cref="EndorsementCollector"/> chooses the peers.
     /// </summary>
     private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
     {
         _draft = Encode(_draftOrder.Sort(requests, _services));
-        output.Add(Effect.Broadcast(new Draft(_view, _next, _draft, self)));
+        var draft = new Draft(_view, _next, _draft, self);
+        var isLarge = _services.CountTried(_draft) >= _options.LargeDraftCalls;
+        output.Add(isLarge ? Effect.Send(self, draft) : Effect.Broadcast(draft));
     }
 
     // Take the timestamp from our own clock only. The log may hold any time that a faulty primary invented, and

@@ -56,7 +56,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
         var (next, open) = (_nextUnused, OpenDraft);
         foreach (ref readonly var effect in effects)
         {
-            if (effect is { Kind: EffectKind.Broadcast, Message: Draft draft })
+            if (effect is { Kind: EffectKind.Broadcast or EffectKind.Send, Message: Draft draft })
             {
                 if (!Leads || draft.View != Replica.View || draft.Sequence != next || open is not null)
                     return false;

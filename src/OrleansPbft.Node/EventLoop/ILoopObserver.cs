@@ -26,6 +26,9 @@ internal interface ILoopObserver
     /// <summary>An envelope was dropped before it was verified. Called by any thread.</summary>
     void OnDropped(DropReason reason) { }
 
+    /// <summary>An endorsement has come after the verdict, and was dropped without being verified.</summary>
+    void OnLate(in Arrival arrival) { }
+
     /// <summary>The replica is about to process this input.</summary>
     void OnStepping(in Arrival arrival) { }
 

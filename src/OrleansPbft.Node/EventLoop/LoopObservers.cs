@@ -36,6 +36,12 @@ internal sealed class LoopObservers : ILoopObserver
             observer.OnDropped(reason);
     }
 
+    public void OnLate(in Arrival arrival)
+    {
+        foreach (var observer in _observers)
+            observer.OnLate(arrival);
+    }
+
     public void OnStepping(in Arrival arrival)
     {
         foreach (var observer in _observers)

@@ -359,11 +359,25 @@ internal sealed class ReplicaLoop
             }
 
             _scheduler.SwitchTo(new(WorkloadKind.Message));
+            if (TryDropLateEndorsement(envelope))
+                continue;
             _inputs.Clear();
             StepEnvelope(envelope, payer, Verify(envelope, _inputs), _inputs);
         }
 
         return false;
+    }
+
+    private bool TryDropLateEndorsement(in IncomingEnvelope envelope)
+    {
+        if (
+            EnvelopeEncoding.PeekEndorsement(envelope.Bytes, _context.Verifier.Limits) is not { } endorsement
+            || endorsement.Sender.Index != envelope.Origin
+            || !_replica.TryDropLate(endorsement)
+        )
+            return false;
+        _observer.OnLate(new(endorsement.AsInput(), envelope.TraceParent, _clock.Now, envelope.Origin));
+        return true;
     }
 
     private static bool IsSignedRequest(in IncomingEnvelope envelope) =>
@@ -519,8 +533,14 @@ internal sealed class ReplicaLoop
     {
         var traceParent = _observer.OnPerforming(now, effect);
         _clients.OnPerformed(now, effect);
-        if (effect is { Kind: EffectKind.Broadcast, IsVote: false, Message: Draft draft })
+        var isOnlyForSelf = effect.Kind == EffectKind.Send && effect.To == _context.Replica;
+        if ((isOnlyForSelf || effect.Kind == EffectKind.Broadcast) && effect is { IsVote: false, Message: Draft draft })
+        {
             Deliver(new(default, _context.Replica.Index, traceParent, draft)); // our own replica needs no envelope
+            if (isOnlyForSelf)
+                return;
+        }
+
         if (effect.Kind is not (EffectKind.Accuse or EffectKind.Report or EffectKind.Order or EffectKind.InformLeader))
             _sender.Add(now, effect, traceParent);
     }

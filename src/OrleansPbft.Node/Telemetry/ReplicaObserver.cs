@@ -97,6 +97,12 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnDropped(DropReason reason) => _metrics.OnRejected(_id.Index, reason.ToString());
 
+    public void OnLate(in Arrival arrival)
+    {
+        if (TimesSlots)
+            _timelines.OnArrived(arrival, _machine.View, _machine.LastExecuted);
+    }
+
     public void OnStepping(in Arrival arrival)
     {
         (_executedBefore, _steppedAt) = (_machine.LastExecuted, arrival.At);

@@ -170,7 +170,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
         var writingCalls = _writingCalls;
         ReadOnlyMethod = null; // OnActivateAsync may write, even during a read-only call
-        var grain = call.Grain = new(transaction, call.Class, call.Path);
+        var grain = call.Grain = new(transaction, call.Class, call.Path, isForRead: call.IsReadOnly);
         if (grain.NeedsActivation)
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
         grain.Instance.OnCallEnding();

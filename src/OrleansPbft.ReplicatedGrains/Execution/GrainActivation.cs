@@ -12,13 +12,21 @@ internal sealed class GrainActivation
     private readonly string _recordKey;
     private readonly IGrainStorage[] _facets;
     private readonly object?[] _injected; // the constructor's arguments
+    private ValueSnapshot? _loadedFields; // for the first TryRead
     private bool _isDeactivated;
     private bool _isDeleted;
     private bool _isClosed;
 
     /// <summary>Loads a grain: runs its constructor, and gives its fields their stored values.</summary>
     /// <param name="isBlank">True to load nothing of an existing grain, so that the fields keep their defaults.</param>
-    public GrainActivation(GrainTransaction transaction, GrainClass grain, GrainPath path, bool isBlank = false)
+    /// <param name="isForRead">True if no code of the grain will run before <see cref="TryRead"/>.</param>
+    public GrainActivation(
+        GrainTransaction transaction,
+        GrainClass grain,
+        GrainPath path,
+        bool isBlank = false,
+        bool isForRead = false
+    )
     {
         Transaction = transaction;
         Class = grain;
@@ -31,10 +39,12 @@ internal sealed class GrainActivation
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
-        if (Record.Find(GrainRecord.Fields) is { } fields)
-            ReadState(GrainRecord.Fields, grain.Fields, fields, target: Instance);
-        else
+        if (Record.Find(GrainRecord.Fields) is not { } fields)
             NeedsActivation = grain.HasActivation;
+        else if (isForRead && HasFields)
+            ReadState(GrainRecord.Fields, grain.Fields, fields, out _loadedFields, target: Instance);
+        else
+            ReadState(GrainRecord.Fields, grain.Fields, fields, target: Instance);
     }
 
     public GrainTransaction Transaction { get; }
@@ -124,6 +134,23 @@ internal sealed class GrainActivation
     public object? ReadState(string member, Codec codec, ReadOnlyMemory<byte> stored, object? target = null) =>
         Transaction.DecodedStates.Read(new(Path, member), codec, stored, Transaction.Reader, target);
 
+    /// <inheritdoc cref="DecodedStateCache.ReadWithSnapshot"/>
+    public object? ReadState(
+        string member,
+        Codec codec,
+        ReadOnlyMemory<byte> stored,
+        out ValueSnapshot? snapshot,
+        object? target = null
+    ) =>
+        Transaction.DecodedStates.ReadWithSnapshot(
+            new(Path, member),
+            codec,
+            stored,
+            Transaction.Reader,
+            target,
+            out snapshot
+        );
+
     /// <inheritdoc cref="DecodedStateCache.Write"/>
     public byte[] WriteState(string member, Codec codec, object? value, ObjectOwners owners) =>
         Transaction.DecodedStates.Write(new(Path, member), codec, value, owners);
@@ -164,7 +191,8 @@ internal sealed class GrainActivation
         }
 
         var loaded = _facets.SelectMany(static facet => facet.Loaded);
-        var fields = HasFields ? ValueSnapshot.Take(Class.Fields, Instance, StateName) : default;
+        var fields = HasFields ? _loadedFields ?? ValueSnapshot.Take(Class.Fields, Instance, StateName) : default;
+        _loadedFields = null;
         foreach (var value in loaded)
             value.Mark();
         IsReading = true;

@@ -16,6 +16,7 @@ internal abstract class Codec(Type type)
     public const int TokenBytes = 16;
 
     private StrongBox<bool>? _canShare; // another thread could see half of a bool?
+    private StrongBox<bool>? _canChange;
 
     public Type Type { get; } = type;
 
@@ -36,6 +37,15 @@ internal abstract class Codec(Type type)
 
     /// <summary>True if its objects can change or are compared by reference, so that each may be in only one place.</summary>
     public virtual bool IsOwned => false;
+
+    /// <summary>False if the types prove that a value is written alike for ever, and has no owned object.</summary>
+    public bool CanChange =>
+        (
+            _canChange ??= new(Codecs.Walk("", this).Any(static part => part.Codec.IsOwned || part.Codec.IsWritable))
+        ).Value;
+
+    /// <summary>True if whoever refers to one of its values can assign that value's fields.</summary>
+    protected virtual bool IsWritable => false;
 
     /// <inheritdoc cref="ObjectOwners.CanShare"/>
     public bool CanShare => (_canShare ??= new(ObjectOwners.CanShare([this]))).Value;

@@ -35,6 +35,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     private readonly Lazy<string?> _problem;
     private readonly bool _hasIgnored;
     private readonly bool _isAbstract;
+    private readonly bool _isMutable;
     private readonly bool _isImmutable;
 
     /// <param name="bases">The types that stand for it, with their derived ones; null for the type itself.</param>
@@ -49,10 +50,10 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         );
         _hasIgnored = all.Any(static member => member.IsIgnored);
         _isAbstract = type.IsAbstract;
-        var isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
+        _isMutable = !type.IsValueType && _members.Members.Any(static member => !member.Field.IsInitOnly);
         var hasIdentity = !type.IsValueType && !TypeNames.IsOfPlatform(type) && !ValueEquality.HoldsFor(type);
         _isImmutable = type.IsDefined(typeof(ImmutableAttribute), inherit: false);
-        IsOwned = !_isImmutable && (isMutable || hasIdentity);
+        IsOwned = !_isImmutable && (_isMutable || hasIdentity);
         _defaults = new(() => MemberDefaults.Of(type));
         _problem = new(FindProblem);
         _derived = new(() =>
@@ -83,6 +84,9 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         TypeNames.IsOfPlatform(Type)
             ? null
             : $"{TypeNames.Describe(Type)} {_members.Shape}{string.Concat(_derived.Value.Select(static derived => $" or {derived.Name}: {derived.Codec.Type.Name}"))}";
+
+    // A struct is copied when it is passed on, unless it is boxed as an interface.
+    protected override bool IsWritable => _isMutable || Derived.Any(static derived => derived.Codec.Type.IsValueType);
 
     /// <summary>True if a reader would take a member of the declared type for the name of a derived type.</summary>
     private bool HasMemberLikeDiscriminator => _members.HasDiscriminator && _derived.Value.Length > 0;
@@ -126,7 +130,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     {
         if (value is null)
             return value;
-        if (Problem is not null)
+        if (!copier.IsMeasured && Problem is not null)
             return copier.GiveUp<T>();
         if (!IsDeclared(value))
             return FindDerived(value).Codec is { } codec ? (T?)codec.CopyObject(ref copier, value) : copier.GiveUp<T>();

@@ -75,7 +75,9 @@ internal sealed class StringCodec : ScalarCodec<string>
 
     public override string? Copy(ref ValueCopier copier, string? value)
     {
-        if (value is null || !copier.TryShare(value.Length))
+        if (value is null || copier.IsMeasured)
+            return value;
+        if (!copier.TryShare(value.Length))
             return null;
         if (copier.IsSnapshot)
             return value;

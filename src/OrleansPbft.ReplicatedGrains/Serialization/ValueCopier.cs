@@ -24,6 +24,12 @@ internal struct ValueCopier(bool isSnapshot)
 
     public readonly bool IsSnapshot => isSnapshot;
 
+    /// <summary>
+    /// True for a snapshot of a value whose size is known. Its strings are not counted, because reading each length would
+    /// miss the processor's cache.
+    /// </summary>
+    public bool IsMeasured { get; init; }
+
     public bool HasGivenUp { get; private set; }
 
     /// <inheritdoc cref="ValueDecoder.Target"/>
@@ -34,6 +40,9 @@ internal struct ValueCopier(bool isSnapshot)
 
     /// <summary>The objects that were copied; null if none can occur twice, or if the value need not be checked.</summary>
     public ObjectOwners? Owners { get; private init; }
+
+    /// <summary>What the copy so far costs a call.</summary>
+    public readonly double Steps => (double)(_bytes + _sharedChars) / GrainPrices.CopiedBytesPerStep;
 
     /// <summary>About how many bytes the copy takes, with its strings.</summary>
     public readonly long Memory => _bytes + (sizeof(char) * _sharedChars) + (StringOverheadBytes * _strings);
@@ -50,7 +59,7 @@ internal struct ValueCopier(bool isSnapshot)
     {
         var copier = new ValueCopier(isSnapshot) { Owners = owners ?? (!isSnapshot && codec.CanShare ? new() : null) };
         copy = codec.CopyObject(ref copier, value);
-        GrainMeter.Charge((double)(copier._bytes + copier._sharedChars) / GrainPrices.CopiedBytesPerStep);
+        GrainMeter.Charge(copier.Steps);
         if (!isSnapshot)
             GrainMeter.Allocate(copier._bytes);
         return !copier.HasGivenUp;
@@ -101,9 +110,12 @@ internal readonly struct ValueSnapshot
         _bytes = bytes;
     }
 
+    /// <param name="copy">A copy of the value that nobody changes while the snapshot is in use.</param>
+    public static ValueSnapshot Of(Codec codec, object? copy) => new(codec, copy, bytes: null);
+
     /// <summary>Takes a snapshot if that is cheaper than encoding the value; otherwise returns null.</summary>
     public static ValueSnapshot? TryCopy(Codec codec, object? value) =>
-        ValueCopier.TryCopy(codec, value, isSnapshot: true, out var copy) ? new(codec, copy, bytes: null) : null;
+        ValueCopier.TryCopy(codec, value, isSnapshot: true, out var copy) ? Of(codec, copy) : null;
 
     public static ValueSnapshot Take(Codec codec, object? value, in ValueName what) =>
         TryCopy(codec, value) ?? new(codec, copy: null, ValueWriter.Encode(codec, value, ValueUse.State, what));

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -35,20 +36,32 @@ internal sealed class DecodedStateCache
     /// <summary>Decodes a member of a grain's record.</summary>
     /// <param name="target">For a grain's fields, the grain; otherwise null.</param>
     /// <inheritdoc cref="ValueReader.ReadStored" path="/exception"/>
-    public object? Read(StateId id, Codec codec, ReadOnlyMemory<byte> stored, ValueReader reader, object? target)
-    {
-        if (stored.Length >= MinStateBytes && Use(id, stored) is { } entry)
-        {
-            ValueDecoder.Charge(entry.DecodingMemory);
-            var copier = new ValueCopier(isSnapshot: true) { Target = target };
-            var copy = codec.CopyObject(ref copier, entry.Value);
-            Invariant.Require(!copier.HasGivenUp, "a copy can be copied again");
-            return copy;
-        }
+    public object? Read(StateId id, Codec codec, ReadOnlyMemory<byte> stored, ValueReader reader, object? target) =>
+        UseState(id, stored) is { } entry ? Copy(entry, codec, target) : Decode(id, codec, stored, reader, target);
 
-        var value = reader.ReadMeasured(codec, stored, ValueUse.State, id.Name, target, out var memory);
-        Keep(id, codec, stored, value, memory);
-        return value;
+    /// <summary>Like <see cref="Read"/>, for a read-only method. The cached objects serve as the snapshot.</summary>
+    /// <param name="snapshot">
+    /// Valid during this transaction, and charged like <see cref="ValueSnapshot.TryCopy"/>. Null if the state was not
+    /// cached. The caller must then take the snapshot.
+    /// </param>
+    public object? ReadWithSnapshot(
+        StateId id,
+        Codec codec,
+        ReadOnlyMemory<byte> stored,
+        ValueReader reader,
+        object? target,
+        out ValueSnapshot? snapshot
+    )
+    {
+        snapshot = null;
+        if (UseState(id, stored) is not { } entry)
+            return Decode(id, codec, stored, reader, target);
+        var copy = Copy(entry, codec, target);
+        GrainMeter.Charge(entry.CopyingSteps);
+        snapshot = ValueSnapshot.Of(codec, entry.Value);
+        entry.SnapshotTransaction = _transaction;
+        entry.Share(stored);
+        return copy;
     }
 
     /// <summary>Encodes a member of a grain's record.</summary>
@@ -79,12 +92,31 @@ internal sealed class DecodedStateCache
             Insert(new(id, stored.ToArray(), value, new(), DecodingMemory: 0) { Bytes = bytes });
     }
 
+    private static object? Copy(Entry entry, Codec codec, object? target)
+    {
+        ValueDecoder.Charge(entry.DecodingMemory);
+        var copier = new ValueCopier(isSnapshot: true) { Target = target, IsMeasured = true };
+        var copy = codec.CopyObject(ref copier, entry.Value);
+        Invariant.Require(!copier.HasGivenUp, "a copy can be copied again");
+        return copy;
+    }
+
+    private object? Decode(StateId id, Codec codec, ReadOnlyMemory<byte> stored, ValueReader reader, object? target)
+    {
+        var value = reader.ReadMeasured(codec, stored, ValueUse.State, id.Name, target, out var memory);
+        Keep(id, codec, stored, value, memory);
+        return value;
+    }
+
+    private Entry? UseState(StateId id, ReadOnlyMemory<byte> stored) =>
+        stored.Length >= MinStateBytes ? Use(id, stored) : null;
+
     private Entry? Use(StateId id, ReadOnlyMemory<byte> stored)
     {
         if (
             !_entries.TryGetValue(id, out var node)
             || node.Value.LastTransaction == _transaction
-            || !node.Value.Stored.AsSpan().SequenceEqual(stored.Span)
+            || !node.Value.Stored.Span.SequenceEqual(stored.Span)
         )
             return null;
         node.Value.LastTransaction = _transaction;
@@ -104,11 +136,11 @@ internal sealed class DecodedStateCache
         if (stored.Length is < MinStateBytes or > ValueCopier.MaxBytes || decodingMemory is not { } memory)
             return;
         var previous = _entries.GetValueOrDefault(id)?.Value;
-        if (previous?.Stored.AsSpan().SequenceEqual(stored.Span) == true)
+        if (previous?.Stored.Span.SequenceEqual(stored.Span) == true)
             return;
         Remove(id);
 
-        var recycler = previous?.Recycler ?? new();
+        var recycler = previous is null || previous.SnapshotTransaction == _transaction ? new() : previous.Recycler;
         var copier = new ValueCopier(isSnapshot: false) { Recycler = recycler };
         var copy = codec.CopyObject(ref copier, value);
         if (copier.HasGivenUp)
@@ -117,11 +149,12 @@ internal sealed class DecodedStateCache
         recycler.Finish();
 
         // The bytes may be a slice of a much larger record, which the entry must not keep alive.
-        var bytes = previous?.Stored.Length == stored.Length ? previous.Stored : new byte[stored.Length];
+        var bytes = previous?.Buffer?.Length == stored.Length ? previous.Buffer : new byte[stored.Length];
         stored.CopyTo(bytes);
         var entry = new Entry(id, bytes, copy, recycler, memory)
         {
             Bytes = EntryOverheadBytes + id.Bytes + stored.Length + copier.Memory,
+            CopyingSteps = copier.Steps,
             LastTransaction = _transaction,
         };
         Insert(entry);
@@ -143,11 +176,36 @@ internal sealed class DecodedStateCache
         Bytes -= node.Value.Bytes;
     }
 
-    private sealed record Entry(StateId Id, byte[] Stored, object? Value, ObjectRecycler Recycler, long DecodingMemory)
+    private sealed record Entry(StateId Id, byte[]? Buffer, object? Value, ObjectRecycler Recycler, long DecodingMemory)
     {
+        /// <summary>The entry's own copy of <see cref="Stored"/>; null after <see cref="Share"/>.</summary>
+        public byte[]? Buffer { get; private set; } = Buffer;
+
+        public ReadOnlyMemory<byte> Stored { get; private set; } = Buffer;
+
+        public double CopyingSteps { get; init; }
+
         public long Bytes { get; init; }
 
         public long LastTransaction { get; set; }
+
+        /// <summary>The last transaction that used the objects as a snapshot. It must not recycle them.</summary>
+        public long SnapshotTransaction { get; set; } = -1;
+
+        /// <summary>
+        /// Refers to the equal bytes of a row, unless that row is much larger. Rows are immutable, and comparing bytes
+        /// with themselves takes no time.
+        /// </summary>
+        public void Share(ReadOnlyMemory<byte> stored)
+        {
+            if (
+                !MemoryMarshal.TryGetArray(stored, out var row)
+                || row.Array!.Length - row.Count > EntryOverheadBytes / 2
+            )
+                return;
+            Stored = stored;
+            Buffer = null;
+        }
     }
 }
 

@@ -67,10 +67,13 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
     public TValue GetValueOrDefault(TKey key, TValue defaultValue) =>
         TryGetValue(key, out var value) ? value : defaultValue;
 
-    public void Add(TKey key, TValue value) =>
-        this[key] = ContainsKey(key)
-            ? throw CreateException(static name => new ArgumentException($"{name} has this key already."))
-            : value;
+    public void Add(TKey key, TValue value)
+    {
+        var encoded = OrderedKey.Encode(key);
+        if (Has(encoded))
+            throw CreateException(static name => new ArgumentException($"{name} has this key already."));
+        Put(encoded, KeyValuePair.Create(key, value));
+    }
 
     public bool Remove(TKey key) => RemoveEntry(OrderedKey.Encode(key));
 

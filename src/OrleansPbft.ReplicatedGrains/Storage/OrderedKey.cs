@@ -55,7 +55,9 @@ internal static class OrderedKey
     public static string Encode(Int128 number) =>
         (number - long.MinValue).ToString("x17", CultureInfo.InvariantCulture);
 
-    public static string Encode(long number) => Encode((Int128)number);
+    /// <summary>The same encoding, without the slow arithmetic of 128 bits.</summary>
+    public static string Encode(long number) =>
+        ((ulong)(number ^ long.MinValue)).ToString("x17", CultureInfo.InvariantCulture);
 
     public static string Encode(object? key) =>
         key switch
@@ -73,12 +75,12 @@ internal static class OrderedKey
             TimeOnly time => Encode(time.Ticks),
             TimeSpan time => Encode(time.Ticks),
             IAddressable grain => GrainPath.Of(grain).ToString(),
-            ITuple tuple => Join(Enumerable.Range(0, tuple.Length).Select(i => tuple[i])),
+            ITuple tuple => Join(tuple, tuple.Length, static (tuple, i) => tuple[i]),
             _ when key is Enum || key.GetType().IsPrimitive => Encode(
                 (Int128)Convert.ToDecimal(key, CultureInfo.InvariantCulture)
             ),
             _ when NodaTimeCodec.IsOrdered(key.GetType()) => NodaTimeCodec.ToOrderedText(key),
-            _ => Join(PartsOf(key.GetType()).Select(part => part.GetValue(key))),
+            _ => JoinFields(key, PartsOf(key.GetType())),
         };
 
     private static bool Supports(Type type, int depth) =>
@@ -113,8 +115,16 @@ internal static class OrderedKey
             [.. Member.Of(type, static owner => owner == typeof(object)).Select(static member => member.Field)]
         );
 
-    private static string Join(IEnumerable<object?> parts) =>
-        string.Concat(parts.Select(static part => Escape(Encode(part)) + Terminator));
+    private static string JoinFields(object record, FieldInfo[] fields) =>
+        Join(record, fields.Length, (record, i) => fields[i].GetValue(record));
+
+    private static string Join<T>(T key, int parts, Func<T, int, object?> partAt)
+    {
+        var joined = "";
+        for (var i = 0; i < parts; i++)
+            joined += Escape(Encode(partAt(key, i))) + Terminator;
+        return joined;
+    }
 
     /// <summary>
     /// Encodes a decimal. Any decimal times 10^28 is an integer below 2^190 in magnitude, so adding 2^190 gives a

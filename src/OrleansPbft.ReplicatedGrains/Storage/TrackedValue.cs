@@ -9,25 +9,32 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
 {
     private ReadOnlyMemory<byte> _clean;
     private ValueSnapshot? _marked;
+    private bool _wasWritten;
 
     public object? Value { get; set; }
 
     /// <summary>True if <see cref="WriteIfChanged"/> would return bytes.</summary>
     public bool IsDirty => !Encode(Value).AsSpan().SequenceEqual(_clean.Span);
 
+    /// <summary>A grain can assign another value to a state, but can change an element only in place.</summary>
+    private bool CanChange => member is not null || codec.CanChange;
+
     private ValueName What => activation.StateName;
 
     public TrackedValue Load(ReadOnlyMemory<byte> bytes)
     {
         var reads = activation.Transaction.EnvironmentReads;
-        Value = member is null ? Read(bytes) : activation.ReadState(member, codec, bytes);
+        Value =
+            member is null ? Read(bytes)
+            : activation.IsReading ? activation.ReadState(member, codec, bytes, out _marked)
+            : activation.ReadState(member, codec, bytes);
         _clean = bytes;
         // A property that the stored value lacks may have been initialized from the clock or from random values. Take a
         // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))
             Mark();
-        else if (activation.IsReading)
-            _marked = ValueSnapshot.TryCopy(codec, Value);
+        else if (activation.IsReading && CanChange)
+            _marked ??= ValueSnapshot.TryCopy(codec, Value);
         return this;
     }
 
@@ -47,10 +54,14 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     }
 
     /// <summary>Serializes the value, which counts as unchanged from then on.</summary>
-    public ReadOnlyMemory<byte> Write(ObjectOwners owners) =>
+    public ReadOnlyMemory<byte> Write(ObjectOwners owners)
+    {
         _clean = member is null
             ? ValueWriter.Encode(codec, Value, ValueUse.State, What, owners)
             : activation.WriteState(member, codec, Value, owners);
+        _wasWritten = true;
+        return _clean;
+    }
 
     /// <summary>
     /// Serializes the value, and returns the bytes if they differ from what was last loaded or written; otherwise
@@ -58,6 +69,9 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     /// </summary>
     public ReadOnlyMemory<byte>? WriteIfChanged(ObjectOwners owners)
     {
+        // A loaded value is encoded in any case, because an earlier version may have stored it in another form.
+        if (_wasWritten && !CanChange)
+            return default;
         var before = _clean;
         return Write(owners).Span.SequenceEqual(before.Span) ? default(ReadOnlyMemory<byte>?) : _clean;
     }
@@ -65,7 +79,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     /// <summary>
     /// Takes a snapshot before a read-only method runs, so that <see cref="HasChanged"/> can detect a forbidden change.
     /// </summary>
-    public void Mark() => _marked = ValueSnapshot.Take(codec, Value, What);
+    public void Mark() => _marked = CanChange ? ValueSnapshot.Take(codec, Value, What) : null;
 
     /// <summary>
     /// True if the value differs from the snapshot of <see cref="Mark"/> or, if there is no snapshot, from the bytes
@@ -73,6 +87,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     /// </summary>
     public bool HasChanged()
     {
+        if (!CanChange)
+            return false;
         if (_marked is { } snapshot)
             return !snapshot.Matches(Value, What);
         var now = Encode(Value).AsSpan();

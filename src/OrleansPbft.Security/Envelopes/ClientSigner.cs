@@ -91,13 +91,13 @@ internal sealed class ClientSigner
         return new(request.Id, request.Operations, envelope);
     }
 
-    /// <summary>Authenticates a read of one or more operations.</summary>
+    /// <summary>Authenticates a read, or without operations its probe.</summary>
     /// <param name="number">1 or more. The client must not use it for another read.</param>
     /// <param name="operations">
-    /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
+    /// Up to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
     /// </param>
     /// <exception cref="ArgumentException">
-    /// The number is below 1, there are no or too many operations, or they are too long together.
+    /// The number is below 1, there are too many operations, or they are too long together.
     /// </exception>
     public Read SignRead(long number, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
@@ -113,7 +113,7 @@ internal sealed class ClientSigner
     private byte[] Begin(MessageKind kind, scoped ReadOnlySpan<ReadOnlyMemory<byte>> operations, out WireWriter writer)
     {
         var name = kind == MessageKind.Read ? "read" : "request";
-        if (operations.IsEmpty || operations.Length > _limits.MaxOperationsPerRequest)
+        if ((operations.IsEmpty && kind != MessageKind.Read) || operations.Length > _limits.MaxOperationsPerRequest)
         {
             throw new ArgumentException(
                 $"A {name} has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",

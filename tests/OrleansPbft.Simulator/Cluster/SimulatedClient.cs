@@ -18,6 +18,7 @@ internal sealed class SimulatedClient
     private readonly List<Input> _inputs = [];
     private readonly SessionIdSource _sessionIds;
     private readonly TimeSpan _clockError;
+    private readonly ExecutorRotation _rotation;
     private ClientSession _session;
     private long _timer;
     private long _lastRead;
@@ -45,6 +46,7 @@ internal sealed class SimulatedClient
         Id = cluster.Wire.ClientOf(number);
         _address = cluster.Options.Cluster.Replicas + number;
         _clockError = clockError;
+        _rotation = new(cluster.Options.Cluster.All, cluster.Options.Cluster.WeakQuorum);
         _sessionIds = new(cluster.Options.MaxSessionLifetime);
         _session = NewSession(previous: null);
         cluster.Network.Attach(_address, Receive);
@@ -89,10 +91,21 @@ internal sealed class SimulatedClient
     {
         var now = _cluster.Time.Now;
         var message = _cluster.Wire.SignRead(Number, ++_lastRead, operations);
-        var machine = new QuorumRead(_cluster.Options.Cluster, Id, message.Number, now, _options.RetransmitAfter);
+        var all = _cluster.Options.Cluster.All;
+        var rotation = operations.Length > 1 ? _rotation : null;
+        var machine = new QuorumRead(
+            _cluster.Options.Cluster,
+            Id,
+            message.Number,
+            now,
+            _options.RetransmitAfter,
+            rotation
+        );
         _reads.Add(message.Number, (message, machine));
         _cluster.Observer.OnReadBegun(this, message);
-        SendToAll(message);
+        Send(message, machine.Executors);
+        if (machine.IsPartial)
+            Send(_cluster.Wire.SignRead(Number, message.Number, []), all.Except(machine.Executors));
         WakeForRead(message.Number);
     }
 
@@ -220,6 +233,8 @@ internal sealed class SimulatedClient
 
     private void Advance(Read message, QuorumRead machine, ReadStep step)
     {
+        if (step == ReadStep.Accept && machine.IsPartial)
+            _cluster.Report.Count(Occurrence.PartialReadsAccepted);
         switch (step)
         {
             case ReadStep.Wait:
@@ -227,7 +242,7 @@ internal sealed class SimulatedClient
                 break;
             case ReadStep.Resend:
                 _cluster.Report.Count(Occurrence.ReadsAskedAgain);
-                SendToAll(message);
+                Send(message, _cluster.Options.Cluster.All);
                 WakeForRead(message.Number);
                 break;
             case ReadStep.Accept
@@ -245,10 +260,10 @@ internal sealed class SimulatedClient
         }
     }
 
-    private void SendToAll(Read message)
+    private void Send(Read message, ReplicaSet to)
     {
-        _cluster.Observer.OnSent(_address, _cluster.Options.Cluster.All, Input.Of(message));
-        foreach (var replica in _cluster.Options.Cluster.All)
+        _cluster.Observer.OnSent(_address, to, Input.Of(message));
+        foreach (var replica in to)
             _cluster.Network.Send(_address, replica.Index, message.Envelope);
     }
 

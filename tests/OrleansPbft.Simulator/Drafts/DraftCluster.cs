@@ -23,11 +23,19 @@ internal sealed class DraftCluster : Observer, IDisposable
 
     /// <param name="seed">Consecutive seeds have 4, 5, 6 and 7 replicas.</param>
     /// <param name="call">Any deterministic operation of the service, with the service's address.</param>
-    public DraftCluster(ulong seed, Func<IEndorsedService> service, ReadOnlyMemory<byte> call)
+    /// <param name="areDraftsLarge">True to ask only f + 1 replicas first, even for a single call.</param>
+    public DraftCluster(
+        ulong seed,
+        Func<IEndorsedService> service,
+        ReadOnlyMemory<byte> call,
+        bool areDraftsLarge = false
+    )
     {
         _call = call;
         Random = new(seed);
         Options = new() { Cluster = new(4 + (int)(seed % 4)) };
+        if (areDraftsLarge)
+            Options = Options with { LargeDraftCalls = 1 };
         var report = new SimulationReport();
         _cluster = new(
             Options,

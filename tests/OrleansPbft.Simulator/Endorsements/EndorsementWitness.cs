@@ -21,6 +21,9 @@ internal enum EndorsementWitness
     DraftsTakenOver,
     CrashesWithOpenDraft,
 
+    /// <summary>The primary chose which replicas tried a draft.</summary>
+    LargeDrafts,
+
     /// <summary>A primary sent a draft while it was fetching or saving its state.</summary>
     DraftsOfLaggingPrimary,
     ViewChangesInTrial,

@@ -304,6 +304,7 @@ internal sealed class EpochRun : Observer, IDisposable
             LogWindow = Math.Max(4, 2 * interval),
             MaxSessions = 256,
             RangeBytes = 4096,
+            LargeDraftCalls = 2,
             MaxBatchDelay = TimeSpan.FromMilliseconds(2),
             RequestTimeout = TimeSpan.FromMilliseconds(300),
             StatusInterval = TimeSpan.FromMilliseconds(80),

@@ -125,6 +125,11 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
                 case EffectKind.Broadcast when !effect.IsVote:
                     OnBroadcast(effect.Message);
                     break;
+                case EffectKind.Send
+                    when effect is { IsVote: false, Message: Draft draft } && effect.To == draft.Sender:
+                    _run.Report.Count(EndorsementWitness.LargeDrafts);
+                    OnBroadcast(draft);
+                    break;
             }
         }
     }

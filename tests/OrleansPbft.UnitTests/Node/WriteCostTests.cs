@@ -1,9 +1,11 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
+using OrleansPbft.Core.Tests;
 using OrleansPbft.Node.Tests.EventLoop.Support;
 using OrleansPbft.Node.Tests.Telemetry;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Costs;
 using OrleansPbft.Simulator.Epochs;
 using OrleansPbft.Simulator.Storage;
@@ -38,6 +40,10 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     private readonly List<(ClientSigner Signer, EnvelopeVerifier Verifier)> _clients = [];
     private readonly List<IDisposable> _owned = [];
     private readonly Queue<(int From, SessionParty To, ReadOnlyMemory<byte> Envelope)> _network = new(1024);
+    private Func<IReplicatedService> _createService = static () => new KeyValueStore();
+    private Func<int, ReadOnlyMemory<byte>[]> _operationsOf = static i =>
+        [KeyValueOperation.Put($"key {i:00}", new byte[100])];
+    private bool _isWoken;
     private long _requests;
     private long _replies;
     private long _allocated;
@@ -64,6 +70,23 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             ),
             allocated: 10_400
         );
+
+    /// <summary>docs/internals/cost.md explains each of these signatures.</summary>
+    [Theory]
+    [InlineData(1, 6, 10)]
+    [InlineData(8, 4, 10)]
+    public void A_request_with_grain_calls_needs_the_signatures_that_it_did(int calls, int made, int verified)
+    {
+        _createService = static () => new ScriptedService();
+        _operationsOf = _ => [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(Counter.Add(1), calls)];
+        Start(clients: 1, Options);
+        using var signatures = new SignatureCounter();
+
+        WriteBatches(writes: 1);
+
+        Assert.Equal(4 * Batches, _replies);
+        Assert.Equal((made * Batches, verified * Batches), (signatures.Made, signatures.Verified));
+    }
 
     /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
     [Fact]
@@ -130,7 +153,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     {
         KeyPair[] keys = [_keys.Create(), _keys.Create(), _keys.Create(), _keys.Create()];
         EpochContext CreateCluster() =>
-            EpochContext.CreateLocal(options, new KeyValueStore().Name, [.. keys], roleAuthority: []);
+            EpochContext.CreateLocal(options, _createService().Name, [.. keys], roleAuthority: []);
         foreach (var id in Options.Cluster.All)
             StartReplica(id, CreateCluster());
 
@@ -160,7 +183,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         {
             Clock = clock,
             Network = new Sink(this, id.Index),
-            Wake = static () => { },
+            Wake = () => _isWoken = true,
             Observe = one => new ReplicaObserver(
                 id,
                 one,
@@ -175,7 +198,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         };
         _replicas.Add(
             (
-                new(new ReplicaHost(cluster, id, [new KeyValueStore()], ReplicaStorage.Of(journal), resources)),
+                new(new ReplicaHost(cluster, id, [_createService()], ReplicaStorage.Of(journal), resources)),
                 disk,
                 new AppointedLeader().Order
             )
@@ -191,8 +214,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             for (var i = 0; i < writes; i++, _requests++)
             {
                 var (number, client) = Math.DivRem(_requests, _clients.Count);
-                var put = KeyValueOperation.Put($"key {i:00}", new byte[100]);
-                var request = _clients[(int)client].Signer.SignRequest(session, number + 1, [put]);
+                var request = _clients[(int)client].Signer.SignRequest(session, number + 1, _operationsOf(i));
                 _network.Enqueue((IncomingEnvelope.FromClients, SessionParty.Of(new ReplicaId(0)), request.Envelope));
             }
 
@@ -207,6 +229,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         {
             while (_network.TryDequeue(out var sent))
                 Deliver(sent.From, sent.To, sent.Envelope);
+            _isWoken = false;
             var before = GC.GetAllocatedBytesForCurrentThread();
             foreach (var (node, _, leader) in _replicas)
             {
@@ -215,7 +238,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             }
 
             _allocated += GC.GetAllocatedBytesForCurrentThread() - before;
-        } while (_network.Count > 0);
+        } while (_network.Count > 0 || _isWoken);
     }
 
     private void Deliver(int from, SessionParty to, ReadOnlyMemory<byte> envelope)

@@ -73,7 +73,7 @@ public sealed class EnvelopeProperties : IDisposable
                 s.sequence,
                 sequence,
                 new(s.view),
-                (ReadStatus)(1 + (s.status % 2)),
+                (ReadStatus)(1 + (s.status % 3)),
                 s.bytes,
                 R1
             );

@@ -204,7 +204,7 @@ public sealed class MalformedBodyTests : IDisposable
         ExpectRead(RejectReason.None, long.MaxValue, "op", "");
         ExpectRead(RejectReason.Malformed, 0, "op");
         ExpectRead(RejectReason.Malformed, -1, "op");
-        ExpectRead(RejectReason.Malformed, 1);
+        ExpectRead(RejectReason.None, 1); // a probe
         ExpectRead(
             RejectReason.None,
             1,
@@ -254,7 +254,8 @@ public sealed class MalformedBodyTests : IDisposable
     [InlineData(0, 1, TooHigh, 0, 1, RejectReason.Malformed)]
     [InlineData(0, 1, 0, TooHigh, 1, RejectReason.Malformed)]
     [InlineData(0, 1, 0, 0, 0, RejectReason.Malformed)]
-    [InlineData(0, 1, 0, 0, 3, RejectReason.Malformed)]
+    [InlineData(0, 1, 0, 0, 3, RejectReason.None)]
+    [InlineData(0, 1, 0, 0, 4, RejectReason.Malformed)]
     internal void A_reply_to_a_read_with_an_invalid_field_is_refused(
         long view,
         long number,

@@ -273,7 +273,7 @@ public sealed class RoundTripTests : IDisposable
         );
         Assert.Equal(signedRead.Envelope.ToArray(), read.Envelope.ToArray());
         Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(0, [Bytes("get a")]));
-        Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(1, []));
+        Assert.True(_cluster.Client.SignRead(1, []).IsProbe);
         Assert.Throws<ArgumentException>(() => _cluster.Client.SignRead(1, [new byte[Options.MaxRequestBytes]]));
     }
 

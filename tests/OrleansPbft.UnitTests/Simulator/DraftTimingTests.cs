@@ -138,13 +138,61 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
             Assert.Equal(View.Initial, cluster.View);
         });
 
+    [Fact]
+    public void Only_f_plus_1_replicas_try_a_large_draft() =>
+        WithLargeDrafts(static cluster =>
+        {
+            var trials = 0;
+            cluster.TimingOf = (_, _) => new(Ms(++trials));
+
+            Assert.Equal(ExecutionStatus.Done, cluster.CallAndWait().Status);
+            cluster.Pass(cluster.Options.RequestTimeout);
+
+            Assert.Equal(cluster.Size.WeakQuorum, trials);
+            Assert.All(cluster.Replicas, static replica => Assert.Equal(1, replica.Machine.LastExecuted.Value));
+        });
+
+    [Fact]
+    public void A_large_draft_goes_to_all_at_once_if_a_chosen_replica_refuses_it() =>
+        WithLargeDrafts(static cluster =>
+        {
+            cluster.TimingOf = static (replica, _) => new(TimeSpan.Zero, IsAbandoned: replica == 1);
+
+            var (status, latency) = cluster.CallAndWait();
+
+            Assert.Equal(ExecutionStatus.Done, status);
+            Assert.InRange(latency, TimeSpan.Zero, Messages);
+        });
+
+    [Fact]
+    public void An_endorser_that_is_down_delays_one_large_draft_briefly() =>
+        WithLargeDrafts(static cluster =>
+        {
+            cluster.Replicas[1].Crash();
+
+            var latencies = Enumerable.Range(0, 20).Select(_ => cluster.CallAndWait().Latency).ToList();
+
+            Assert.InRange(Assert.Single(latencies, static latency => latency > Messages), Messages, Ms(32) + Messages);
+        });
+
+    [Fact]
+    public void A_slow_large_draft_does_not_cost_the_primary_its_view() =>
+        WithLargeDrafts(static cluster =>
+        {
+            cluster.TimingOf = static (_, _) => new(Ms(9000));
+
+            Assert.InRange(cluster.CallAndWait().Latency, TimeSpan.Zero, Ms(9250) + Messages); // so no second trial
+        });
+
+    private void WithLargeDrafts(Action<DraftCluster> run) => ForEachSeed(run, areDraftsLarge: true);
+
     private static TimeSpan Ms(int milliseconds) => TimeSpan.FromMilliseconds(milliseconds);
 
-    private void ForEachSeed(Action<DraftCluster> run)
+    private void ForEachSeed(Action<DraftCluster> run, bool areDraftsLarge = false)
     {
         for (var seed = 0; seed < NewSeeds.Count("PBFT_SIM_DRAFT_SEEDS", 4); seed++)
         {
-            using var cluster = NewCluster((ulong)seed);
+            using var cluster = NewCluster((ulong)seed, areDraftsLarge);
             output.WriteLine($"Seed {seed} has {cluster.Size.Replicas} replicas.");
             run(cluster);
         }

@@ -46,16 +46,20 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         long view = 0,
         long dueAt = 0,
         Func<ReceivedMessage, string?>? findLie = null,
-        string lieMark = TraceMessageDocument.Lying
+        string lieMark = TraceMessageDocument.Lying,
+        bool mayBeUnicast = false
     )
     {
         var own = sender?.Own is { } sent && sent.View == view ? sent : default;
         var resentAt = DiagramScope.Earlier(own.ResentAt, sender?.Peers[to].ResentAt ?? 0);
+        var sentAt = own.At;
+        if (mayBeUnicast && sentAt == 0)
+            (sentAt, resentAt) = (resentAt, 0); // without a broadcast, the copy for this peer was no repetition
         var arrival = receiver?.Peers[from] is { } received && received.View == view ? received : default;
         if (arrival.At != 0)
-            AddArrived(kind, from, to, own.At, resentAt, arrival, findLie?.Invoke(arrival), lieMark);
+            AddArrived(kind, from, to, sentAt, resentAt, arrival, findLie?.Invoke(arrival), lieMark);
         else
-            AddAwaited(kind, from, to, own.At, dueAt);
+            AddAwaited(kind, from, to, sentAt, dueAt);
     }
 
     /// <summary>

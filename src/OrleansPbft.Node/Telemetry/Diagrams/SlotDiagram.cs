@@ -254,7 +254,8 @@ internal sealed class SlotDiagram
             atBackup?.Drafts,
             _view.Number,
             findLie: draft => draft.Content == ordered.OrderedDraft ? null : "another draft was ordered",
-            lieMark: TraceMessageDocument.Differing
+            lieMark: TraceMessageDocument.Differing,
+            mayBeUnicast: true
         );
         arrows.AddBetween(
             "endorsement",

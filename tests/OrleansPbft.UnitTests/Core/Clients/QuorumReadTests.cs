@@ -188,6 +188,75 @@ public sealed class QuorumReadTests
         Assert.Equal(ReadStep.Accept, Answer(read, 0, "a"));
     }
 
+    [Fact]
+    public void Two_executors_and_a_probe_are_enough()
+    {
+        var read = NewPartial();
+        Answer(read, 0, "a");
+        Assert.Equal(ReadStep.Wait, Answer(read, 1, "a"));
+
+        Assert.Equal(ReadStep.Accept, read.OnReply(Make.Noon, Probed(2)));
+        Assert.Equal(read.Executors, read.Accepted!.Agreed);
+    }
+
+    [Theory]
+    [InlineData("lie", 5)]
+    [InlineData("a", 6)] // the executors agree, but are behind
+    public void All_replicas_are_asked_at_once_if_the_executors_are_not_enough(string second, long prepared)
+    {
+        var read = NewPartial();
+        read.OnReply(Make.Noon, Probed(2, prepared));
+        read.OnReply(Make.Noon, Probed(3, prepared));
+        Assert.Equal(ReadStep.Wait, Answer(read, 0, "a"));
+
+        Assert.Equal(ReadStep.Resend, Answer(read, 1, second));
+
+        Answer(read, 2, "b", executed: 6);
+        read.OnReply(Make.Noon, Probed(2, prepared: 7)); // a repeated probe must not displace the results
+        Assert.Equal(ReadStep.Accept, Answer(read, 3, "b", executed: 6));
+    }
+
+    /// <summary>Correct replicas answer in 1 ms, and the client waits 10 ms more for a missing executor.</summary>
+    [Theory]
+    [InlineData("a", 1, 1.0)]
+    [InlineData("lie", 1, 1.05)]
+    [InlineData("a", 100_000, 1.05)]
+    [InlineData("a", 10, 1.6)]
+    public void A_faulty_executor_adds_little_to_the_mean_latency(string answer, int afterMs, double meanMs)
+    {
+        const int Reads = 2000;
+        var cluster = new ClusterSize(4);
+        var rotation = new ExecutorRotation(cluster.All, cluster.WeakQuorum);
+        var now = Make.Noon;
+        for (var i = 0; i < Reads; i++)
+        {
+            var read = new QuorumRead(cluster, Make.Client(), 7, now, Patience, rotation);
+            var faultyAt = now.Plus(TimeSpan.FromMilliseconds(afterMs));
+            AskCorrect(read, read.Executors);
+            if (read.Accepted is not null)
+                continue;
+            now = Instant.Min(faultyAt, read.Due);
+            if ((now == faultyAt ? read.OnReply(now, Reply(3, answer)) : read.Tick(now)) == ReadStep.Resend)
+                AskCorrect(read, cluster.All);
+            Assert.Equal("a", Text(read));
+        }
+
+        Assert.InRange(now.Since(Make.Noon).TotalMilliseconds / Reads, 1, meanMs);
+
+        void AskCorrect(QuorumRead read, ReplicaSet executors)
+        {
+            now = now.Plus(TimeSpan.FromMilliseconds(1));
+            for (var replica = 0; replica < 3; replica++)
+                read.OnReply(now, executors.Contains(new(replica)) ? Reply(replica, "a") : Probed(replica));
+        }
+    }
+
+    internal static ReadReply Probed(int replica, long prepared = 5) =>
+        new(default, Make.Client(), 7, new(prepared), new(prepared), ReadStatus.Probed, default, new(replica));
+
+    private static QuorumRead NewPartial() =>
+        new(new(4), Make.Client(), 7, Make.Noon, Patience, new(new ClusterSize(4).All, count: 2));
+
     internal static QuorumRead New(int replicas = 4) => new(new(replicas), Make.Client(), 7, Make.Noon, Patience);
 
     internal static ReadReply Reply(

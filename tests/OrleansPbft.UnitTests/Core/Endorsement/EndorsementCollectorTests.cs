@@ -89,6 +89,19 @@ public sealed class EndorsementCollectorTests : DraftTestBase
     }
 
     [Fact]
+    public void Only_a_replicas_first_endorsement_after_the_verdict_is_dropped_unverified()
+    {
+        var late = Try(_draft, self: 2).Endorsement;
+        Assert.False(_primary.Replica.TryDropLate(late));
+
+        _primary.Step(Try(_draft, self: 1).Endorsement);
+
+        Assert.False(_primary.Replica.TryDropLate(late with { Sequence = new(2) }));
+        Assert.True(_primary.Replica.TryDropLate(late));
+        Assert.False(_primary.Replica.TryDropLate(late));
+    }
+
+    [Fact]
     public void A_leader_cannot_replace_an_open_draft() =>
         Assert.False(_primary.Replica.TryAcceptProposals([Effect.Broadcast(DraftOf(1, Call(2)))]));
 

@@ -5,6 +5,8 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>What a replica answers to reads, and how it limits their effects.</summary>
 public sealed class ReplicaReadsTests
 {
+    private static readonly Read Probe = new(Make.Client(), 1, [], Make.Bytes("probe"));
+
     [Fact]
     public void A_read_is_answered_at_once_from_the_current_state_without_ordering()
     {
@@ -150,8 +152,6 @@ public sealed class ReplicaReadsTests
         Assert.Equal([IgnoreReason.OutOfLimits], replica.Ignored);
         replica.Step(Make.Read(1, 1, "last", "last", "last"));
         Assert.Equal([IgnoreReason.OutOfLimits], replica.Ignored);
-        replica.Step(new Read(Make.Client(), 1, [], Make.Bytes("x")));
-        Assert.Equal([IgnoreReason.OutOfLimits], replica.Ignored);
         Assert.Empty(replica.ReadReplies);
     }
 
@@ -211,6 +211,20 @@ public sealed class ReplicaReadsTests
         Assert.Empty(replica.ReadReplies);
         replica.Step(Make.Read(2));
         Assert.Empty(replica.ReadReplies);
+        replica.Step(Probe);
+        Assert.Empty(replica.ReadReplies);
+    }
+
+    [Fact]
+    public void A_probe_is_answered_at_once_with_the_highest_prepared_batch()
+    {
+        var replica = new ReplicaUnderTest().WithFirstBatch();
+        Prepare(replica, Make.PrePrepare(2, Make.Request(1)));
+
+        replica.Step(Probe);
+
+        var reply = Assert.Single(replica.ReadReplies);
+        Assert.Equal((ReadStatus.Probed, 1, 2), (reply.Status, reply.Executed.Value, reply.Prepared.Value));
     }
 
     [Fact]

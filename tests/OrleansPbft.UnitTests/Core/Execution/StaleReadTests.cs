@@ -204,9 +204,9 @@ public sealed class StaleReadTests
                     var replica = Choose(_size.Replicas);
                     read.OnReply(
                         Make.Noon,
-                        replica < _states.Length
-                            ? Truth(replica, _states[replica] with { Prepared = named[replica] })
-                            : Lie(replica)
+                        replica >= _states.Length ? Lie(replica)
+                            : Choose(4) == 0 ? QuorumReadTests.Probed(replica, named[replica])
+                            : Truth(replica, _states[replica] with { Prepared = named[replica] })
                     );
                     if (Choose(3) == 0)
                         Move();

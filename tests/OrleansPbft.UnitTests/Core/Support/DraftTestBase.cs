@@ -17,8 +17,8 @@ public abstract class DraftTestBase
             Make.Bytes($"call {number} of {client}")
         );
 
-    private protected static DraftCluster NewCluster(ulong seed) =>
-        new(seed, static () => new ScriptedService(), Call().Operations[0]);
+    private protected static DraftCluster NewCluster(ulong seed, bool areDraftsLarge = false) =>
+        new(seed, static () => new ScriptedService(), Call().Operations[0], areDraftsLarge);
 
     private protected static Draft DraftOf(long sequence, params Request[] requests) =>
         new(View.Initial, new(sequence), Make.Batch(Make.Noon, requests), new(0));
