@@ -247,6 +247,7 @@ internal sealed class QuorumRead(
         var pause =
             IsRefused ? _retryAfter
             : haveAllReplied ? TimeSpan.Zero
+            : IsPartial ? TimeSpans.Max(2 * _pause, now.Since(_began)) // an executor gets as long again
             : _pause;
         _resendAt = Instant.Min(_resendAt, now.Plus(pause));
         return now >= _resendAt ? Resend(now) : ReadStep.Wait;

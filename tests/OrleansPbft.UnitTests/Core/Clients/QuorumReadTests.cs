@@ -216,12 +216,12 @@ public sealed class QuorumReadTests
         Assert.Equal(ReadStep.Accept, Answer(read, 3, "b", executed: 6));
     }
 
-    /// <summary>Correct replicas answer in 1 ms, and the client waits 10 ms more for a missing executor.</summary>
+    /// <summary>Correct replicas answer in 1 ms, and the client waits 20 ms more for a missing executor.</summary>
     [Theory]
     [InlineData("a", 1, 1.0)]
     [InlineData("lie", 1, 1.05)]
     [InlineData("a", 100_000, 1.05)]
-    [InlineData("a", 10, 1.6)]
+    [InlineData("a", 20, 1.7)]
     public void A_faulty_executor_adds_little_to_the_mean_latency(string answer, int afterMs, double meanMs)
     {
         const int Reads = 2000;
