@@ -132,7 +132,7 @@ public sealed class CallCostTests
             ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Read), 50),
             Read,
             rows: 0,
-            allocated: 15_400,
+            allocated: 9_400,
             isWarm: true
         );
 

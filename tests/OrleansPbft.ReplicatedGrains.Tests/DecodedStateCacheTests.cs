@@ -49,11 +49,12 @@ public sealed class DecodedStateCacheTests
     public void The_cached_state_is_the_snapshot_of_a_read_at_the_price_of_a_copy()
     {
         var stored = _cache.Write(Id, Codec, Lines(50), new());
+        var empty = new DecodedStateCache();
         var (warm, cold) = (new CallBudget(), new CallBudget());
         _cache.BeginTransaction();
 
         GrainMeter.Use(cold);
-        ValueSnapshot.TryCopy(Codec, new DecodedStateCache().Read(Id, Codec, stored, Reader, target: null));
+        ValueSnapshot.TryCopy(Codec, empty.Read(Id, Codec, stored, Reader, target: null));
         GrainMeter.Use(warm);
         var lines = (List<Line>)_cache.ReadWithSnapshot(Id, Codec, stored, Reader, target: null, out var snapshot)!;
         GrainMeter.Use(null);
