@@ -17,7 +17,7 @@ internal static class CallCommand
         var id = command.AddOption<string?>(
             "--id",
             "name",
-            "A name for this call. The same call with the same name within a day is executed only once."
+            "A name for this call. The same call with the same name is executed only once, by default within a day."
         );
         command.Add(context.Receipt.Option);
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));

@@ -273,6 +273,23 @@ tests:
         expr: *firing
         exp_samples: []
 
+  - name: Call ids would outgrow the quota, until their retention is lowered
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_state_size_bytes{instance="a"}', values: 30x29 }
+      - { series: 'pbft_state_quota_bytes{instance="a"}', values: 100x29 }
+      - { series: 'pbft_call_ids_size_bytes{instance="a"}', values: 10x29 }
+      - { series: 'pbft_call_ids_forecast_bytes{instance="a"}', values: 80x19 79x9 }
+    promql_expr_test:
+      - eval_time: 15m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftCallIdsOutgrowQuota"}', value: 1 }
+      - eval_time: 25m
+        expr: *firing
+        exp_samples: []
+
   - name: One replica finds damage to its state
     interval: 1m
     input_series:

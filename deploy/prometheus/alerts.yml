@@ -217,6 +217,15 @@ groups:
           summary: The state of cluster {{ $labels.pbft_cluster }} takes {{ $value | humanizePercentage }} of its quota.
           remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
 
+      - alert: PbftCallIdsOutgrowQuota
+        expr: max by (job, pbft_cluster) (((pbft_call_ids_forecast_bytes - pbft_call_ids_size_bytes > 0) + pbft_state_size_bytes) / pbft_state_quota_bytes) >= 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: At their recent rate, call ids will fill the quota of cluster {{ $labels.pbft_cluster }}.
+          remedy: Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/sizing.md).
+
       - alert: PbftStateFull
         expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 1
         labels:

@@ -6,7 +6,7 @@ internal static class BacklogFindings
     /// <summary>The age from which waiting work needs an operator's attention.</summary>
     public const double WarningSeconds = 60;
 
-    /// <summary>Makes a finding for each kind of work that has waited at least this long, and for unindexed grains.</summary>
+    /// <summary>Makes a finding for each kind of work that has waited at least this long, for unindexed grains, and for call ids.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status, double minSeconds = WarningSeconds)
     {
         if (FindMedian(status, static health => health.OldestWork) is { } work && work.AgeSeconds >= minSeconds)
@@ -38,6 +38,45 @@ internal static class BacklogFindings
                 "'pbft grains indexes TYPE' names the index, and 'pbft grains find TYPE INDEX --unindexed' lists the grains. Repair or delete them, or correct the getter in an upgrade."
             );
         }
+
+        foreach (var finding in OfCallIds(status))
+            yield return finding;
+    }
+
+    /// <summary>Warns before call ids fill the state, or the room of a client without a name.</summary>
+    private static IEnumerable<Finding> OfCallIds(StatusDocument status)
+    {
+        if (
+            FindMedian(status, static health => health.Storage, ExcessOf) is { } storage
+            && ExcessOf(storage) >= 0
+            && storage.CallIdForecastBytes > storage.CallIdBytes
+        )
+        {
+            yield return new(
+                "call-ids",
+                null,
+                $"At their recent rate, call ids will grow from {storage.CallIdBytes >> 20} to {storage.CallIdForecastBytes >> 20} MiB, and fill the state's quota of {storage.QuotaBytes >> 20} MiB.",
+                "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/sizing.md#call-ids)."
+            );
+        }
+
+        if (
+            ClientId.TryParse(
+                FindMedian(status, static health => health.Storage?.ClientNearCallIdLimit, static id => id?.Length),
+                out var client
+            )
+        )
+        {
+            yield return new(
+                "call-ids-of-client",
+                null,
+                $"The client {client} has no name, and has used more than half of its room for call ids.",
+                "If that client is yours, give it a name with 'pbft grains roles set'. That lifts its limit."
+            );
+        }
+
+        static double? ExcessOf(StateStorageDocument? state) =>
+            (double?)state?.CallIdForecastBytes - state?.CallIdBytes + state?.SizeBytes - state?.QuotaBytes;
     }
 
     private static WaitingWorkDocument? FindMedian(

@@ -14,6 +14,7 @@ namespace OrleansPbft;
 /// </example>
 public sealed record ProtocolOptions
 {
+    internal const int DefaultCallIdRetentionSeconds = 86_400;
     internal const int DefaultRangeBytes = 4 << 20;
     internal const int DefaultMinHistoryBytes = 1 << 20;
 
@@ -112,6 +113,13 @@ public sealed record ProtocolOptions
     /// </summary>
     /// <value>0 by default, for no ledger; or 1 or more.</value>
     public int LedgerMiB { get; set; }
+
+    /// <summary>
+    /// For how many seconds of agreed time a grain call with an id can be repeated without running again. The stored ids
+    /// count against <see cref="MaxStateMiB"/>. A change applies to later calls. Signed calls always keep their ids for a day.
+    /// </summary>
+    /// <value>86,400 (a day) by default; 60 or more.</value>
+    public int CallIdRetentionSeconds { get; set; } = DefaultCallIdRetentionSeconds;
 
     /// <summary>
     /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until
@@ -297,6 +305,7 @@ public sealed record ProtocolOptions
         Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
         Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
         Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
+        Require(CallIdRetentionSeconds >= 60, $"CallIdRetentionSeconds ({CallIdRetentionSeconds}) must be 60 or more.");
         Require(LedgerMiB >= 0, $"LedgerMiB ({LedgerMiB}) must be 0, for no ledger, or more.");
         Require(FormatVersion >= 1, $"FormatVersion ({FormatVersion}) must be 1 or more.");
         Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");

@@ -284,6 +284,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
         {
             SizeBytes = stats.StateSize,
             QuotaBytes = _options.MaxStateBytes,
+            CallIdBytes = _backlog?.CallIds.Bytes,
+            CallIdForecastBytes = (long?)_backlog?.CallIds.ForecastAt(_context.Clock.WallNow),
+            ClientNearCallIdLimit = _backlog?.CallIds.ClientNearLimit?.ToString(),
             Ledger = _ledgerDocument,
             Outbox = _backlog?.Waiting,
             IsDamaged = stats.IsStateDamaged,

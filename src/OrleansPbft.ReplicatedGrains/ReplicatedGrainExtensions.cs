@@ -71,7 +71,7 @@ public static class ReplicatedGrainExtensions
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
     /// <remarks>
-    /// If you do not know whether a call was executed, repeat it with the same id. For one day, the replicas return the
+    /// If you do not know whether a call was executed, repeat it with the same id. For a day by default, the replicas return the
     /// first result and do not execute the call again. A different call with that id gets a
     /// <see cref="PbftCallIdConflictException"/>. A call that failed has changed nothing, so repeating it executes it
     /// again. Every call through the returned reference carries the id, so get a new reference for each call.

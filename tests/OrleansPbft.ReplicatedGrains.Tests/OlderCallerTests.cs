@@ -88,6 +88,7 @@ public sealed class OlderCallerTests
     [InlineData("[{},2]", "[{},0]", false)]
     [InlineData("""[{"note":null}]""", """[{"note":""}]""", false)]
     [InlineData("""[{"extras":{"a":0}}]""", """[{"extras":{"b":0}}]""", false)]
+    [InlineData("""[{"extras":{"a":1,"cents":0}}]""", """[{"extras":{"a":1}}]""", false)]
     [InlineData("[[1,23]]", "[[12,3]]", false)]
     [InlineData("[[1,2]]", "[[2,1]]", false)]
     [InlineData("[[[1],2]]", "[[[1,2]]]", false)]
@@ -95,15 +96,12 @@ public sealed class OlderCallerTests
         string first,
         string second,
         bool isRepetition
-    ) => Assert.Equal(isRepetition, CallDigest.Matches(DigestOf<ITollBooth>(first), DigestOf<ITollBooth>(second)));
+    ) => Assert.Equal(isRepetition, Repeats<ITollBooth>(first, second));
 
     [Fact]
     public void The_same_bytes_are_a_repetition_whatever_an_upgrade_does_to_the_defaults() =>
         Assert.True(
-            CallDigest.Matches(
-                DigestOf<Version1.ITollBooth>("""{"axles":2}"""),
-                DigestOf<ITollBooth>("""{"axles":2}""")
-            )
+            Repeats<Version1.ITollBooth>("""{"axles":2}""", """{"axles":2}""")
         );
 
     [Fact]
@@ -136,13 +134,43 @@ public sealed class OlderCallerTests
         Assert.Throws<PbftResultUnreadableException>(() => published.Read(codecs.Of<Version1.Total>()));
     }
 
-    private static string DigestOf<TGrain>(string arguments) =>
-        CallDigest.Of(
-            GrainCall.Decode(
-                Encoding.UTF8.GetBytes($$"""{"grain":"TollBooth","key":"1","call":"Pay","args":{{arguments}}}""")
-            ),
-            GrainMethod.Of(typeof(TGrain).GetMethod("Pay")!)
+    [Theory]
+    [InlineData("[[{}]]", """[[{"fee":0}]]""", false)]
+    [InlineData("""[[{"fee":0}]]""", "[[{}]]", false)]
+    [InlineData("[[{}]]", """[[{"fee":500}]]""", true)]
+    [InlineData("""[[{"$type":"NightFare","fee":1}]]""", """[[{"$type":"NightFare","fee":1,"extra":0}]]""", false)]
+    [InlineData("""[[{"fee":1,"$type":"NightFare"}]]""", """[[{"$type":"NightFare","fee":1,"extra":7}]]""", true)]
+    public void A_missing_member_has_the_value_of_its_initializer(string first, string second, bool isRepetition)
+    {
+        _grains.Run(CallOf(nameof(ITollBooth.Charge), first), isReadOnly: false);
+
+        var failure = Record.Exception(() => _grains.Run(CallOf(nameof(ITollBooth.Charge), second), isReadOnly: false));
+
+        Assert.Equal(isRepetition ? null : typeof(PbftCallIdConflictException), failure?.GetType());
+    }
+
+    private static GrainCall CallOf(string method, string arguments) =>
+        GrainCall.Decode(
+            Encoding.UTF8.GetBytes($$"""{"grain":"TollBooth","key":"1","call":"{{method}}","args":{{arguments}},"id":"a"}""")
         );
+
+    private static bool Repeats<TFirst>(string first, string second) =>
+        CallDigest.Matches(
+            CallDigest.Of(CallOf("Pay", first), GrainMethod.Of(typeof(TFirst).GetMethod("Pay")!), () => CallOf("Pay", first)),
+            CallOf("Pay", second),
+            GrainMethod.Of(typeof(ITollBooth).GetMethod("Pay")!),
+            () => CallOf("Pay", second)
+        );
+
+    public record Fare
+    {
+        public long Fee { get; init; } = 500;
+    }
+
+    public sealed record NightFare : Fare
+    {
+        public long Extra { get; init; } = 7;
+    }
 
     public static class Version1
     {
@@ -181,6 +209,8 @@ public sealed class OlderCallerTests
     {
         Task<Toll> Pay(Toll toll, int axles = 2);
 
+        Task Charge(Fare[] fares);
+
         Task<string> Reordered(long cents, long fee);
 
         Task Shortened(long cents, long tip = 0);
@@ -202,6 +232,8 @@ public sealed class OlderCallerTests
 
         public Task<Toll> Pay(Toll toll, int axles = 2) =>
             Task.FromResult(new Toll(_cents += toll.Cents, Note: "paid"));
+
+        public Task Charge(Fare[] fares) => Pay(new(fares[0].Fee));
 
         public Task<string> Reordered(long cents, long fee) => Task.FromResult($"fee {fee}, cents {cents}");
 

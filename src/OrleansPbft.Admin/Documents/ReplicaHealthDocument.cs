@@ -139,6 +139,18 @@ public sealed record StateStorageDocument
     /// </summary>
     public required long QuotaBytes { get; init; }
 
+    /// <summary>About how many of <see cref="SizeBytes"/> are call ids and their results. Null without replicated grains.</summary>
+    public long? CallIdBytes { get; init; }
+
+    /// <summary>
+    /// Where <see cref="CallIdBytes"/> will level off at the rate of about the last ten minutes. It begins at 0 after a
+    /// restart. Null without replicated grains.
+    /// </summary>
+    public long? CallIdForecastBytes { get; init; }
+
+    /// <summary>The id of a client without a name that has used half of its room for call ids. Null if none is known.</summary>
+    public string? ClientNearCallIdLimit { get; init; }
+
     /// <summary>
     /// The log of executed operations, which does not count against the quota. Null if the cluster keeps no ledger.
     /// </summary>

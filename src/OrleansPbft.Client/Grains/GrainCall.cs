@@ -19,7 +19,7 @@ namespace OrleansPbft.Client;
 /// replicas may have another version of the method.
 /// </param>
 /// <param name="Id">
-/// An optional idempotency key. A client that repeats a call with the same id within a day gets the first result again.
+/// An optional idempotency key. A client that repeats a call with the same id before that expires gets the first result again.
 /// </param>
 /// <param name="User">
 /// The signed-in user on whose behalf a client, such as a web server, calls; null if the client calls for itself.

@@ -73,6 +73,9 @@ internal interface IBacklogSource
     /// <summary>The sum of <see cref="IndexStatus.Unindexed"/> over all indexes. Thread-safe.</summary>
     long UnindexedGrains { get; }
 
+    /// <summary>The call ids that wait for their expiry. Thread-safe.</summary>
+    CallIdUsage CallIds { get; }
+
     /// <summary>
     /// The number of unanswered requests by member name, without the members that have none. Thread-safe.
     /// </summary>

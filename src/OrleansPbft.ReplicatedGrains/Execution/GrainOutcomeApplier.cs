@@ -31,6 +31,8 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
 
     public ServiceState Values => field ??= new(_store);
 
+    public CallIdSweeper CallIds => field ??= new(Values);
+
     /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
     public bool MayHaveHidden => _store.MayHaveHidden;
 
@@ -61,7 +63,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     private long? NextDue =>
         _waiting.Keys.Except(Members.Names).Any()
             ? 0
-            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue }.Min();
+            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue, CallIds.PollDue }.Min();
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
@@ -69,6 +71,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         if (!_store.Restore(state))
             return false;
         Restores++;
+        CallIds.OnRestored();
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
         OnOutboxChanged();
@@ -84,6 +87,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         _store.OnWritten(changes);
         Invariant.Require(_store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
         _lastCalledAt = context.Timestamp;
+        CallIds.OnApplied(context, changes);
         Follow(OperationNotes.Read(notes));
         if (trace is List<GrainCallTrace> calls)
             Record(context, calls);
@@ -119,6 +123,8 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     /// </remarks>
     public void EndBatch()
     {
+        var hasSwept = CallIds.EndBatch();
+        clock?.OnScheduled(CallIds.PollDue);
         if (_batchEffects.HasFlag(OperationEffects.ChangedOutbox))
             OnOutboxChanged();
 
@@ -129,7 +135,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
             new HistorySweeper(Values).Sweep(_lastCalledAt);
             clock?.OnPolled(
                 NextDue,
-                hasRun: Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled)
+                hasRun: hasSwept || Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled)
             );
             _store.Purge();
         }

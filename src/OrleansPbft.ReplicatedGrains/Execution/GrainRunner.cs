@@ -41,7 +41,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private GrainSettings _settings = getSettings();
     private HistoryPeriods? _periods; // of this snapshot
-    private Instant? _nothingExpiredAt; // among the call ids of this snapshot
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _hasCurrentIndexes; // likewise for the catalog of indexes
@@ -72,7 +71,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _mayHaveOutdatedSchemas |= _settings.Restores != restores;
         _isFirstCall = true;
         _periods = null;
-        _nothingExpiredAt = null;
         _recorded.Clear();
         _hasCurrentSchemas = false;
         _hasCurrentIndexes = false;
@@ -197,7 +195,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         call.Steps += GrainPrices.StepsPerToken;
         var signed = SignedCall.Parse(token);
         var request = signed.Call;
-        var guard = new SignedCallGuard(signed, FindMethod(request), Values, ordered.Context);
+        var guard = new SignedCallGuard(signed, Values, ordered.Context);
         guard.Authenticate(_settings);
         if (!signed.Claims.IsRead)
             call.Steps += CallDigest.StepsOf(request);
@@ -220,7 +218,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
             // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
             var isExempt = ordered.Context.IsStateFull && HistoryLimits.IsDeletion(Values.ChangesSince(call.Start));
-            guard.Spend(outcome.Span, ref _nothingExpiredAt);
+            guard.Spend(outcome);
             if (!isExempt)
                 RequireQuota(ordered, size, call.Start);
             return CompleteCall(call, ordered, request, outcome);
@@ -238,7 +236,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             Values.RollbackTo(call.Start);
             var failed = SignedOutcome.Failed(reason, options.MaxResultDataBytes - SignedOutcome.RepetitionBytes);
-            guard.Spend(failed, ref _nothingExpiredAt);
+            guard.Spend(failed);
             return Encode(call, new(ordered.Context), failed);
         }
     }
@@ -361,13 +359,25 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     {
         var method = FindMethod(request);
         call.Steps += CallDigest.StepsOf(request);
-        var hasRun = false;
-        var result = new IdempotencyStore(Values, call.Ordered!.Context).GetOrRun(request, method, () =>
+        var context = call.Ordered!.Context;
+        var ids = new IdempotencyStore(Values, context.Timestamp);
+        var key = IdempotencyStore.KeyOf(context.Client, request, isSigned: false);
+        var complete = () => transaction.TryCompleteArguments(request, method!);
+        if (ids.Find(key) is not { Result: var result } spent)
         {
-            hasRun = true;
-            return Dispatch(call, request, transaction);
-        });
-        if (hasRun || method is null)
+            var room = ids.RequireRoom(context.Client, isListed: _settings.ListedClients is not null);
+            var expiry = context.Timestamp.Plus(TimeSpan.FromSeconds(options.CallIdRetentionSeconds));
+            result = Dispatch(call, request, transaction);
+            ids.Add(key, new(expiry, CallDigest.Of(request, method, complete), result, room));
+            return result;
+        }
+
+        if (!CallDigest.Matches(spent.Digest.Span, request, method, complete))
+            throw new PbftCallIdConflictException(
+                $"This client has given the id {request.Id} to another call, which has executed. Choose a new id only for a new call. "
+                    + "If this is a retry and the method has changed since, do not send it again."
+            );
+        if (method is null)
             return result;
         var completed = method.CompleteResult(result, transaction.Reader);
         return completed.Length <= options.MaxResultDataBytes ? completed : result;

@@ -71,6 +71,8 @@ internal sealed class ReplicatedGrainService(
 
     public long UnindexedGrains => _applier.UnindexedGrains;
 
+    public CallIdUsage CallIds => _applier.CallIds.Usage;
+
     public bool WasLastPrivileged => _applier.WasLastPrivileged;
 
     public bool Restore(StateTable state) => _applier.Restore(state);

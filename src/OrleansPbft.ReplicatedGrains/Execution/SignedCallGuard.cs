@@ -5,17 +5,22 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Gives the token of a write at most one <see cref="SignedOutcome"/>, however often it is submitted (ADR 0080).</summary>
-/// <param name="method">The called method; null if this program does not have it.</param>
 internal sealed class SignedCallGuard(
     SignedCall signed,
-    GrainMethod? method,
     ServiceState state,
     OperationContext context
 )
 {
-    private readonly IdempotencyStore _ids = new(state, context, signed.Signer);
+    private readonly IdempotencyStore _ids = new(state, context.Timestamp);
+    private string? _room;
 
-    private string Digest => field ??= CallDigest.Of(signed.Call, method);
+    /// <summary>How long a signed call's id is kept. Proofs of absence rely on this, so no option changes it.</summary>
+    public static TimeSpan Retention { get; } = TimeSpan.FromHours(2 * SignedCall.ProofHours);
+
+    private string Key => field ??= IdempotencyStore.KeyOf(signed.Signer, signed.Call, isSigned: true);
+
+    // If defaults were left out, an upgrade could turn a token's conflict into a repetition.
+    private byte[] Digest => field ??= CallDigest.OfSent(signed.Call);
 
     private Instant EndOfProof => signed.ExpiresAt.Plus(TimeSpan.FromHours(SignedCall.ProofHours));
 
@@ -38,15 +43,15 @@ internal sealed class SignedCallGuard(
     /// <exception cref="OperationRejectedException">An eviction could falsify the answer.</exception>
     public bool TryGetOutcome(out ReadOnlyMemory<byte> outcome)
     {
-        var found = signed.Claims.IsRead ? null : _ids.Find(signed.Call, Digest);
-        if (found is { } spent && spent.At < signed.ExpiresAt)
+        var found = signed.Claims.IsRead ? null : _ids.Find(Key);
+        if (found is { } spent && spent.ExpiresAt.Plus(-Retention) is var spentAt && spentAt < signed.ExpiresAt)
         {
             // An earlier token has spent this id. Once that is evicted, this token could run, or seem to have expired.
-            if (spent.At.Plus(IdempotencyStore.Retention) < EndOfProof)
+            if (spent.ExpiresAt < EndOfProof)
                 throw new OperationRejectedException(
                     "The call's id was spent too long ago to be repeated. Read whether the first call has run."
                 );
-            outcome = spent.Result is { } stored ? SignedOutcome.Repeated(stored, spent.At) : SignedOutcome.Conflict;
+            outcome = spent.Digest.Span.SequenceEqual(Digest) ? SignedOutcome.Repeated(spent.Result.Span, spentAt) : SignedOutcome.Conflict;
             return true;
         }
 
@@ -74,18 +79,12 @@ internal sealed class SignedCallGuard(
                 $"The call expires in more than {SignedCall.MaxLifetimeSeconds} s. Check the signer's clock."
             );
         if (!signed.Claims.IsRead)
-            _ids.RequireRoom();
+            _room = _ids.RequireRoomOfSigner(signed.Signer);
     }
 
-    /// <param name="nothingExpiredAt">
-    /// Caches a time at which the state has no id to evict. The scan for one takes about as long as a small call.
-    /// </param>
-    public void Spend(ReadOnlySpan<byte> outcome, ref Instant? nothingExpiredAt)
+    public void Spend(ReadOnlyMemory<byte> outcome)
     {
-        if (signed.Claims.IsRead)
-            return;
-        if (nothingExpiredAt != context.Timestamp && !_ids.EvictExpired())
-            nothingExpiredAt = context.Timestamp;
-        _ids.Add(signed.Call, Digest, outcome);
+        if (!signed.Claims.IsRead)
+            _ids.Add(Key, new(context.Timestamp.Plus(Retention), Digest, outcome, _room));
     }
 }

@@ -1,125 +1,58 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Tells the repetition of a call from another call with the same id, also across an upgrade.</summary>
 /// <remarks>
 /// A digest has two halves, and one equal half is enough. The first covers the call as it was sent, so a process can
-/// repeat its own call after any upgrade. The second ignores the order of parameters and members, and leaves out those
-/// that have their defaults. So it is equal for the programs before and after such a member was added.
-/// No code of the application runs, because a repetition must neither fail nor cost a second call.
+/// repeat its own call after any upgrade. The second leaves out the parameters and members that have their defaults.
+/// So it is equal for the programs before and after such a member was added. Both ignore the order of members. If the
+/// halves are equal, the digest has only one.
 /// </remarks>
 internal static class CallDigest
 {
-    private const int HalfChars = 32;
+    private const int HalfBytes = 16;
 
-    private static readonly ConditionalWeakTable<GrainMethod, Dictionary<string, byte[][]>> Defaults = [];
-    private static readonly byte[][] EmptyValues =
-    [
-        [.. "\"\""u8],
-        [.. "[]"u8],
-        [.. "{}"u8],
-    ];
+    /// <summary>Hashes a call as it was sent. The result depends on no program.</summary>
+    /// <exception cref="OperationRejectedException">An argument is not valid Unicode.</exception>
+    public static byte[] OfSent(GrainCall call) => new NormalForm().Hash(call, method: null);
 
     /// <param name="method">The called method; null if this program does not have it.</param>
-    /// <exception cref="OperationRejectedException">An argument is not valid Unicode.</exception>
-    public static string Of(GrainCall call, GrainMethod? method)
+    /// <param name="complete">
+    /// Adds the members that the call's objects lack, whose values only their constructors know. Gives null if that fails.
+    /// </param>
+    /// <inheritdoc cref="OfSent" path="/exception"/>
+    public static byte[] Of(GrainCall call, GrainMethod? method, Func<GrainCall?> complete)
     {
-        var normal = new NormalForm(method is null ? [] : Defaults.GetValue(method, FindDefaults));
-        try
+        var form = new NormalForm();
+        var normal = form.Hash(call, method);
+        if (!form.DiffersFromSent && !form.IsIncomplete)
+            return normal[..HalfBytes];
+        var sent = OfSent(call);
+        if (form.IsIncomplete)
         {
-            return string.Concat(
-                Digest.Of((call with { User = null }).Encode()).ToHex().AsSpan(0, HalfChars),
-                normal.Hash(call, method?.ParameterNames ?? []).ToHex().AsSpan(0, HalfChars)
-            );
+            if (complete() is not { } completed)
+                return sent; // its second half matches no other call
+            normal = new NormalForm().Hash(completed, method);
         }
-        catch (InvalidOperationException)
-        {
-            throw new OperationRejectedException(
-                "An argument is not valid Unicode, perhaps because a surrogate pair was cut."
-            );
-        }
+
+        normal.AsSpan(0, HalfBytes).CopyTo(sent.AsSpan(HalfBytes));
+        return sent;
     }
 
     /// <summary>The price of <see cref="Of"/>. Each member has a colon, so this needs no parser.</summary>
     public static long StepsOf(GrainCall call) =>
         GrainPrices.StepsPerDigestMember * call.Args.Sum(static argument => 1L + argument.Json.Span.Count((byte)':'));
 
-    public static bool Matches(ReadOnlySpan<char> stored, ReadOnlySpan<char> digest) =>
-        stored.StartsWith(digest[..HalfChars]) || stored.EndsWith(digest[HalfChars..]);
-
-    /// <summary>Maps each name in a method's arguments to the JSON that is a default wherever that name is declared.</summary>
-    private static Dictionary<string, byte[][]> FindDefaults(GrainMethod method)
-    {
-        var budget = GrainMeter.Use(null); // a call's steps must not depend on whether the result was cached
-        try
-        {
-            return method
-                .Parameters.SelectMany(static entry => Codecs.Walk("", entry.Codec))
-                .Select(static part => part.Codec)
-                .OfType<IObjectCodec>()
-                .SelectMany(static owner =>
-                    owner.Members.Members.Zip(owner.Members.Children, (member, child) =>
-                        (member.Name, Values: DefaultsOf(owner.Type, member, child.Codec))
-                    )
-                )
-                .Concat(
-                    method.Parameters.Select(static entry =>
-                        (Name: entry.Parameter.Name!, Values: Encode(entry.Codec, entry.Parameter))
-                    )
-                )
-                .GroupBy(static entry => entry.Name, static entry => entry.Values)
-                .ToDictionary(
-                    static group => group.Key,
-                    static group => Array.FindAll(group.First(), value => group.All(values => Contains(values, value)))
-                );
-        }
-        finally
-        {
-            GrainMeter.Use(budget);
-        }
-    }
-
-    /// <summary>Only running an initializer would tell its value. So it is assumed to be null, zero or empty.</summary>
-    private static byte[][] DefaultsOf(Type owner, Member member, Codec codec)
-    {
-        var parameter = owner
-            .GetConstructors(Member.AnyInstance)
-            .OrderBy(static constructor => constructor.MetadataToken)
-            .SelectMany(static constructor => constructor.GetParameters())
-            .FirstOrDefault(parameter =>
-                parameter.HasDefaultValue
-                && parameter.ParameterType == codec.Type
-                && Member.Normalize(parameter.Name!) == member.Declared
-            );
-        return
-            parameter is null
-            && !codec.Type.IsValueType
-            && new NullabilityInfoContext().Create(member.Field).ReadState == NullabilityState.NotNull
-            ? EmptyValues
-            : Encode(codec, parameter);
-    }
-
-    /// <summary>Encodes the default that a parameter declares, or else that of the type.</summary>
-    private static byte[][] Encode(Codec codec, ParameterInfo? parameter)
-    {
-        var value = parameter is { HasDefaultValue: true, DefaultValue: not null }
-            ? GrainMethod.DefaultOf(parameter)
-            : Array.CreateInstance(codec.Type, 1).GetValue(0);
-        try
-        {
-            return [ValueWriter.ToJson(codec, value, "A default").ToArray()];
-        }
-        catch (OperationRejectedException)
-        {
-            return []; // no caller can send this value either
-        }
-    }
+    /// <summary>True if a call repeats the one that has this digest. An exact repetition runs no constructor.</summary>
+    /// <inheritdoc cref="Of" path="/param"/>
+    public static bool Matches(ReadOnlySpan<byte> stored, GrainCall call, GrainMethod? method, Func<GrainCall?> complete) =>
+        stored.StartsWith(OfSent(call).AsSpan(..HalfBytes))
+        || stored.EndsWith(Of(call, method, complete).AsSpan(^HalfBytes));
 
     private static bool Contains(byte[][] values, ReadOnlySpan<byte> json)
     {
@@ -133,56 +66,80 @@ internal static class CallDigest
     }
 
     /// <summary>Hashes a call in one pass. An object is replaced by the sorted digests of its members.</summary>
-    private sealed class NormalForm(Dictionary<string, byte[][]> defaults)
+    private sealed class NormalForm
     {
         private const byte EndOfToken = 0xFF; // in no UTF-8 text
 
         // Both are stacks, whose ends belong to the innermost member and object.
-        private readonly List<byte> _bytes = new(capacity: 128);
+        private readonly List<byte> _bytes = new(capacity: 192);
         private readonly List<Digest> _members = [];
 
-        public Digest Hash(GrainCall call, string[] parameters)
+        /// <summary>True if a default was left out, or an argument has got the name of its parameter.</summary>
+        public bool DiffersFromSent { get; private set; }
+
+        /// <summary>True if an object does not have exactly the members of its type.</summary>
+        public bool IsIncomplete { get; private set; }
+
+        public byte[] Hash(GrainCall call, GrainMethod? method)
         {
+            var parameters = method is null ? null : ArgumentShape.Of(method);
             AddText(call.Grain);
             AddText(call.Key);
             AddText(call.Call);
-            for (var i = 0; i < call.Args.Length; i++)
+            try
             {
-                var (name, json) = call.Args[i];
-                var reader = new Utf8JsonReader(json.Span);
-                AddMember(name ?? parameters.ElementAtOrDefault(i) ?? $"{i}", ref reader, json.Span);
+                for (var i = 0; i < call.Args.Length; i++)
+                {
+                    var (name, json) = call.Args[i];
+                    var reader = new Utf8JsonReader(json.Span);
+                    DiffersFromSent |= name is null;
+                    AddMember(name ?? method?.ParameterNames.ElementAtOrDefault(i) ?? $"{i}", parameters, ref reader, json.Span);
+                }
+            }
+            catch (InvalidOperationException)
+            {
+                throw new OperationRejectedException(
+                    "An argument is not valid Unicode, perhaps because a surrogate pair was cut."
+                );
             }
 
             EndObject(first: 0);
-            return Digest.Of(CollectionsMarshal.AsSpan(_bytes));
+            var digest = new byte[Digest.Bytes];
+            HashFrom(0).CopyTo(digest);
+            return digest;
         }
 
-        private void AddMember(string name, ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
+        private Digest HashFrom(int start) => ContentDescriptor.Of(CollectionsMarshal.AsSpan(_bytes)[start..]).Digest;
+
+        /// <returns>True if the owner declares this member.</returns>
+        private bool AddMember(string name, ArgumentShape? owner, ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
         {
             reader.Read();
             var start = _bytes.Count;
             var startOfValue = (int)reader.TokenStartIndex;
+            var declared = owner?.Members?.GetValueOrDefault(name);
             AddText(name);
-            AddValue(ref reader, json);
-            if (!Contains(defaults.GetValueOrDefault(name, []), json[startOfValue..(int)reader.BytesConsumed]))
-                _members.Add(Digest.Of(CollectionsMarshal.AsSpan(_bytes)[start..]));
+            AddValue(declared?.Codec ?? owner?.Value, ref reader, json);
+            if (Contains(declared?.Defaults ?? [], json[startOfValue..(int)reader.BytesConsumed]))
+                DiffersFromSent = true;
+            else
+                _members.Add(HashFrom(start));
             CollectionsMarshal.SetCount(_bytes, start);
+            return declared?.Codec is not null;
         }
 
-        private void AddValue(ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
+        private void AddValue(Codec? type, ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
         {
             _bytes.Add((byte)reader.TokenType);
             switch (reader.TokenType)
             {
                 case JsonTokenType.StartObject:
-                    var first = _members.Count;
-                    while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
-                        AddMember(reader.GetString()!, ref reader, json);
-                    EndObject(first);
+                    AddObject(ArgumentShape.Of(type), ref reader, json);
                     break;
                 case JsonTokenType.StartArray:
+                    var element = ArgumentShape.Of(type)?.Element;
                     while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
-                        AddValue(ref reader, json);
+                        AddValue(element, ref reader, json);
                     break;
                 default:
                     _bytes.AddRange(
@@ -192,6 +149,31 @@ internal static class CallDigest
             }
 
             _bytes.Add(EndOfToken);
+        }
+
+        private void AddObject(ArgumentShape? shape, ref Utf8JsonReader reader, ReadOnlySpan<byte> json)
+        {
+            var first = _members.Count;
+            var declared = 0;
+            while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
+            {
+                var name = reader.GetString()!;
+                if (AddMember(name, shape, ref reader, json))
+                    declared++;
+                else if (declared == 0 && name == MemberSet.Discriminator && FindDerived(shape, ref reader) is { } derived)
+                    shape = derived;
+                else
+                    IsIncomplete |= shape?.Members is not null;
+            }
+
+            IsIncomplete |= declared != (shape?.Members?.Count ?? 0);
+            EndObject(first);
+        }
+
+        private static ArgumentShape? FindDerived(ArgumentShape? shape, ref Utf8JsonReader discriminator)
+        {
+            var name = discriminator.TokenType == JsonTokenType.String ? discriminator.GetString() : null;
+            return ArgumentShape.Of((Codec?)shape?.Derived.FirstOrDefault(derived => derived.Name == name).Codec);
         }
 
         private void EndObject(int first)

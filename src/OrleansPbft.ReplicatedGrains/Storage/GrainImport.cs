@@ -31,15 +31,16 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         EventLog.HeaderPrefix,
         EventLog.MarkerPrefix,
         HistorySweeper.Prefix,
-        "~room/",
-        "~old/",
+        IdempotencyStore.Rooms,
+        CallIdSweeper.Prefix,
+        "~old/", // the expiry of call ids, up to 1.0.0-rc.2
         "~feed",
         IndexCatalog.Prefix,
         Reminders.PollKey,
         Reminders.ByAge,
         FairQueue.Prefix,
     ];
-    private static readonly string[] Transient = ["~event/", "~call/"];
+    private static readonly string[] Transient = ["~event/", IdempotencyStore.Prefix];
 
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];

@@ -27,7 +27,7 @@ internal static class GrainsApi
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
             .WithSummary(
-                "Calls a replicated grain. With an id, the call can be repeated within a day, and returns the first result."
+                "Calls a replicated grain. With an id, the call can be repeated before the id expires, and returns the first result."
             );
         ReceiptFilter
             .AddTo(grains.MapPost("/{grain}/{method}", CallByNameAsync))
@@ -213,7 +213,7 @@ internal static class GrainsApi
         [Description("The grain's key.")] string key,
         [
             FromHeader(Name = GrainOperations.IdHeader),
-            Description("The call's id. Repeated within a day, it returns the first result.")
+            Description("The call's id. Repeated before the id expires, it returns the first result.")
         ]
             string? id,
         Dictionary<string, JsonElement>? arguments,

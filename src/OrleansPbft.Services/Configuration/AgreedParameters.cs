@@ -30,6 +30,7 @@ internal static class AgreedParameters
         nameof(ProtocolOptions.MaxStateMiB),
         nameof(ProtocolOptions.LedgerMiB),
         nameof(ProtocolOptions.FormatVersion),
+        nameof(ProtocolOptions.CallIdRetentionSeconds),
     ];
 
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
@@ -53,6 +54,7 @@ internal static class AgreedParameters
             options.MaxStateMiB,
             options.LedgerMiB,
             options.FormatVersion,
+            options.CallIdRetentionSeconds,
         ];
     }
 
@@ -115,5 +117,6 @@ internal static class AgreedParameters
             MaxStateMiB = values[10],
             LedgerMiB = values[11],
             FormatVersion = values[12],
+            CallIdRetentionSeconds = values[13],
         };
 }

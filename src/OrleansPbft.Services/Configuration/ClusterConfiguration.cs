@@ -163,7 +163,7 @@ internal sealed class ClusterConfiguration
                 new(Setting.Members, string.Join(',', members.Select(static member => member.Name))),
                 new(Setting.Service, service),
                 .. members.SelectMany(static member => member.Settings),
-                .. SettingsOf(options),
+                .. SettingsOf(options).Where(static setting => !IsImplied(setting)),
                 .. clients.Select(static client =>
                     KeyValuePair.Create(Setting.Client + client.Name, client.Key.ToString())
                 ),
@@ -253,11 +253,20 @@ internal sealed class ClusterConfiguration
         return members;
     }
 
+    private static bool IsImplied(KeyValuePair<string, string> setting) =>
+        setting.Key == Setting.CallIdRetention && setting.Value == Format(ProtocolOptions.DefaultCallIdRetentionSeconds);
+
+    /// <remarks>The retention is optional, because the cluster files of old receipts lack it.</remarks>
+    private int ReadOption(string name) =>
+        name == Setting.CallIdRetention && !Settings.ContainsKey(name)
+            ? ProtocolOptions.DefaultCallIdRetentionSeconds
+            : (int)Math.Min(int.MaxValue, Number(name));
+
     private ProtocolOptions ReadOptions()
     {
         var options = AgreedParameters.OptionsOf(
             new(Members.Length),
-            [.. AgreedParameters.Names.Select(name => (int)Math.Min(int.MaxValue, Number(Setting.Option + name)))]
+            [.. AgreedParameters.Names.Select(name => ReadOption(Setting.Option + name))]
         );
         var problems = options.Problems();
         Require(problems.Count == 0, string.Join(' ', problems));

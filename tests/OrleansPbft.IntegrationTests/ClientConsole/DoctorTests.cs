@@ -347,6 +347,35 @@ public sealed class DoctorTests
     }
 
     [Theory]
+    [InlineData("call-ids", 79, null, null)]
+    [InlineData("call-ids", 80, null, "call ids will grow from 10 to 80 MiB")]
+    [InlineData("call-ids-of-client", 0, "0123456789abcdef0123456789abcdef", "cdef has no name")]
+    public void Call_ids_are_reported_before_they_run_out(string code, long forecastMiB, string? client, string? cause)
+    {
+        var status = Status(Using(0, 0), Using(1, forecastMiB), Using(2, forecastMiB), Using(3, 999));
+
+        AssertWarning(DoctorCommand.Describe(status), code, cause);
+
+        ReplicaStatusDocument Using(int id, long forecast) =>
+            Healthy(id) with
+            {
+                Health = Healthy(id).Health! with
+                {
+                    Storage = new()
+                    {
+                        SizeBytes = 30 << 20,
+                        QuotaBytes = 100 << 20,
+                        CallIdBytes = 10 << 20,
+                        CallIdForecastBytes = forecast << 20,
+                        ClientNearCallIdLimit = client,
+                        IsDamaged = false,
+                        Repairs = 0,
+                    },
+                },
+            };
+    }
+
+    [Theory]
     [InlineData("work-late", 59, null)]
     [InlineData("work-late", 60, "The oldest scheduled work has waited for 60 s: Pay.")]
     [InlineData("outbox-late", 59, null)]

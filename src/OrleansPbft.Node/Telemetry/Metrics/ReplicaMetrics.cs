@@ -220,6 +220,12 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static health =>
             health.Storage?.QuotaBytes
         );
+        Gauge("pbft.call_ids.size", "By", "The part of the state that call ids take.", static health =>
+            health.Storage?.CallIdBytes
+        );
+        Gauge("pbft.call_ids.forecast", "By", "The size that call ids will reach at their recent rate.", static health =>
+            health.Storage?.CallIdForecastBytes
+        );
         Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static health =>
             health.Storage?.Ledger?.SizeBytes
         );

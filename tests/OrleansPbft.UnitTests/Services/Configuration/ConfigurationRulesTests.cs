@@ -17,6 +17,7 @@ public sealed class ConfigurationRulesTests
     [InlineData("option:SessionWindow", "2", "SessionWindow cannot change")]
     [InlineData("option:MaxSessions", "100", "MaxSessions can only be raised")]
     [InlineData("option:MaxRequestBytes", "4096", "MaxRequestBytes can only be raised")]
+    [InlineData("option:CallIdRetentionSeconds", "59", "60 or more")]
     [InlineData("option:LogWindow", "5", "LogWindow (5)")]
     [InlineData("option:FormatVersion", "0", "can only be raised to 2")]
     [InlineData("option:FormatVersion", "3", "can only be raised to 2")]

@@ -140,20 +140,17 @@ public sealed class SignedCallTests : IDisposable
     }
 
     [Fact]
-    public void A_signer_s_ids_count_for_its_relay_and_have_a_smaller_limit()
+    public void A_signer_has_a_limit_until_its_ids_expire()
     {
         var state = new ServiceState(new OrderedStore());
-        var context = new OperationContext(new(1), new(1), new(1), 0, 0);
-        var greedy = new IdempotencyStore(state, context, signer: new(2));
-        greedy.Add(Deposit with { Id = "a" }, digest: "", "1"u8);
-        Assert.Equal([1001L, 1001L], state.Range<long>("~room/").Select(static row => row.Value));
-        new IdempotencyStore(state, context with { Time = context.Time.AddDays(1) }).EvictExpired();
-        Assert.Empty(state.RangeBytes(""));
+        var ids = new IdempotencyStore(state, now: new(1));
+        for (var i = 0; i < 16; i++)
+            ids.Add($"{i}", new(ExpiresAt: new(2), default, new byte[1 << 20], ids.RequireRoomOfSigner(new(2))));
 
-        state.Put($"~room/{context.Client}/0+{new ClientId(2)}", 16L << 20);
-
-        Assert.Throws<OperationRejectedException>(greedy.RequireRoom);
-        new IdempotencyStore(state, context, signer: new(3)).RequireRoom();
+        Assert.Throws<OperationRejectedException>(() => ids.RequireRoomOfSigner(new(2)));
+        ids.RequireRoomOfSigner(new(3));
+        new IdempotencyStore(state, now: new(2)).TryFree("0");
+        ids.RequireRoomOfSigner(new(2));
     }
 
     [Fact]
@@ -189,48 +186,27 @@ public sealed class SignedCallTests : IDisposable
         );
 
     [Fact]
-    public void The_calls_of_a_batch_scan_for_expired_ids_until_none_is_left()
+    public void A_short_retention_does_not_make_a_call_that_has_run_seem_absent()
     {
-        for (var i = 0; i < 5; i++)
-            AssertDone(_relay.Submit(_relay.Sign(Deposit)));
-        _relay.Cluster.Wait(2 * IdempotencyStore.Retention);
+        _relay.Cluster.Configuration.Current.Options.CallIdRetentionSeconds = 60;
+        var token = _relay.Sign(Deposit);
+        var first = SignedOutcome.Read(_relay.Submit(token).Data).Kind;
+        _relay.Cluster.Wait(TimeSpan.FromHours(SignedCall.ProofHours));
+        AssertDone(_relay.Submit(_relay.Sign(Deposit)));
 
-        var calls = TryBatch([.. Enumerable.Range(0, 5).Select(_ => _relay.Sign(Deposit))], _relay.Cluster.Now);
-
-        Assert.Equal(
-            [2, 2, 1, 0, 0],
-            calls.Select(static call =>
-                call.Changes.Count(static change =>
-                    change.After.IsRemoval && change.After.KeySpan.IndexOf("~old/"u8) >= 0
-                )
-            )
-        );
-        // The fourth call has found nothing, so the fifth does not look.
-        Assert.InRange(
-            calls[3].Work - calls[4].Work,
-            GrainPrices.RowBytesPerRecord / GrainPrices.RowBytesPerStep,
-            long.MaxValue
-        );
+        Assert.Equal(first, SignedOutcome.Read(_relay.Submit(token).Data).Kind);
     }
 
-    private TriedCall TryWhenFull(string token) => TryBatch([token], time: new(1), isStateFull: true)[0];
-
-    private TriedCall[] TryBatch(string[] tokens, Instant time, bool isStateFull = false)
+    private TriedCall TryWhenFull(string token)
     {
         var grains = _relay.Cluster.Grains;
         var runner = grains.CreateRunner(grains.Options, static (_, _) => { });
         runner.Open(grains.State.Copy());
-        return
-        [
-            .. tokens.Select(
-                (token, position) =>
-                    runner.Run(
-                        Encoding.UTF8.GetBytes(token),
-                        new(TestMembers.Key(Web).ClientId, time, new(1), position, 0) { IsStateFull = isStateFull },
-                        monitor: null
-                    )
-            ),
-        ];
+        return runner.Run(
+            Encoding.UTF8.GetBytes(token),
+            new(TestMembers.Key(Web).ClientId, new(1), new(1), 0, 0) { IsStateFull = true },
+            monitor: null
+        );
     }
 
     private ECDsa Enroll(string key, string name)

@@ -1,0 +1,165 @@
+using System.Buffers.Text;
+using System.Globalization;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Deletes the expired rows of the <see cref="IdempotencyStore"/>, at the end of each batch with outcomes.</summary>
+/// <remarks>
+/// The ids of a batch share a list, and the lists are sorted by their expiry. A batch may delete twice as much as it
+/// has added, so deleting keeps up with any rate. All writes follow from the state and the agreed outcomes, so the
+/// constants are frozen like <see cref="Work"/>.
+/// </remarks>
+internal sealed class CallIdSweeper(ServiceState state)
+{
+    public const string Prefix = "~expiry/";
+
+    private const string TotalKey = IdempotencyStore.Rooms + "all";
+    private const int TimeDigits = 19;
+    private const int ListOverheadBytes = 85; // the key and the names of a list
+
+    /// <summary>A list ends at this size, which is about 300 small ids. Any batch may delete as much.</summary>
+    private const int PieceBytes = 32 << 10;
+
+    private static readonly byte[] Ids = Encoding.UTF8.GetBytes(IdempotencyStore.Prefix);
+    private static readonly byte[] Rooms = Encoding.UTF8.GetBytes(IdempotencyStore.Rooms);
+
+    private readonly List<(Instant ExpiresAt, ReadOnlyMemory<byte> Key, int Bytes)> _spent = []; // in this batch
+    private Instant? _batchTime; // null until this batch has an outcome
+    private Instant _firstExpiry = Instant.Never; // of all stored lists
+    private ClientId? _crowded;
+    private volatile CallIdUsage _usage = new();
+
+    public CallIdUsage Usage => _usage;
+
+    /// <summary>When an idle cluster should poll, in microseconds. The delay lets one poll delete many lists.</summary>
+    public long? PollDue => _firstExpiry == Instant.Never ? null : _firstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
+
+    public void OnRestored()
+    {
+        _spent.Clear();
+        _batchTime = null;
+        _firstExpiry = state.RangeBytes(Prefix).Select(static list => ExpiryOf(list.Key)).FirstOrDefault(Instant.Never);
+        _usage = _usage with { Bytes = state.Get<long>(TotalKey) };
+    }
+
+    public void OnApplied(in OperationContext context, RowChange[] changes)
+    {
+        _batchTime = context.Timestamp;
+        foreach (var (_, row) in changes)
+        {
+            if (row.IsRemoval)
+                continue;
+            var key = row.KeySpan;
+            if (key.StartsWith(Ids))
+                _spent.Add((SpentId.ReadExpiry(row.Value), row.Key, row.Size + IdempotencyStore.HashBytes));
+            else if (key is [ServiceState.FurtherPart, .. var whole] && whole.StartsWith(Ids))
+                _spent[^1] = _spent[^1] with { Bytes = _spent[^1].Bytes + row.Size };
+            else if (key.StartsWith(Rooms) && IsCrowded(StoredRecords.Decode<long>(row.Value)))
+                _crowded = context.Client;
+        }
+    }
+
+    /// <returns>True if a list was deleted.</returns>
+    public bool EndBatch()
+    {
+        if (_batchTime is not { } now)
+            return false;
+        _batchTime = null;
+        if (_spent.Count == 0 && now < _firstExpiry)
+            return false;
+
+        var added = SaveLists(now);
+        var deleted = now < _firstExpiry ? 0 : Sweep(now, budget: PieceBytes + (2 * added));
+        var total = state.Get<long>(TotalKey) + added - deleted;
+        if (total > 0)
+            state.Put(TotalKey, total);
+        else
+            state.Delete(TotalKey);
+
+        if (
+            _crowded is { } client
+            && (ClientDirectory.Contains(state, client) || !IsCrowded(state.Get<long>($"{IdempotencyStore.Rooms}{client}")))
+        )
+            _crowded = null;
+        _usage = _usage with { Bytes = total, ClientNearLimit = _crowded };
+        return deleted > 0;
+    }
+
+    private static bool IsCrowded(long used) => used >= IdempotencyStore.MaxBytesOfStranger / 2;
+
+    private static Instant ExpiryOf(string list) =>
+        new(long.Parse(list.AsSpan(Prefix.Length, TimeDigits), CultureInfo.InvariantCulture));
+
+    private long SaveLists(Instant now)
+    {
+        var added = 0L;
+        foreach (var group in _spent.GroupBy(static id => id.ExpiresAt))
+        {
+            var ids = group.ToArray();
+            for (int start = 0, end = 0; start < ids.Length; start = end)
+            {
+                long bytes = ListOverheadBytes;
+                while (end < ids.Length && bytes < PieceBytes)
+                    bytes += ids[end++].Bytes;
+                SaveList(group.Key, [.. ids[start..end].Select(static id => id.Key[Ids.Length..])], bytes);
+                _usage = _usage.With(bytes, now, group.Key);
+                added += bytes;
+            }
+        }
+
+        _spent.Clear();
+        return added;
+    }
+
+    private void SaveList(Instant expiry, ReadOnlyMemory<byte>[] names, long bytes)
+    {
+        // Neighbouring keys share the storage's blocks.
+        Array.Sort(names, static (left, right) => left.Span.SequenceCompareTo(right.Span));
+        var hashes = new byte[names.Length * IdempotencyStore.HashBytes];
+        for (var i = 0; i < names.Length; i++)
+            Base64Url.DecodeFromUtf8(names[i].Span, hashes.AsSpan(i * IdempotencyStore.HashBytes));
+        state.Put(
+            string.Create(CultureInfo.InvariantCulture, $"{Prefix}{expiry.Microseconds:D19}.{Encoding.UTF8.GetString(names[0].Span)}"),
+            new ExpiryList(bytes, hashes)
+        );
+        _firstExpiry = Instant.Min(_firstExpiry, expiry);
+    }
+
+    private long Sweep(Instant now, long budget)
+    {
+        List<(string Key, ExpiryList List)> due = [];
+        var deleted = 0L;
+        var from = _firstExpiry.Microseconds.ToString("D19", CultureInfo.InvariantCulture); // skips the tombstones
+        _firstExpiry = Instant.Never;
+        foreach (var (key, bytes) in state.RangeBytes(Prefix, from))
+        {
+            if (deleted >= budget || ExpiryOf(key) > now)
+            {
+                _firstExpiry = ExpiryOf(key);
+                break;
+            }
+
+            due.Add((key, state.Decode<ExpiryList>(bytes)));
+            deleted += due[^1].List.Bytes;
+        }
+
+        var store = new IdempotencyStore(state, now);
+        foreach (var (key, list) in due)
+        {
+            // An id that was spent again after its expiry stays, and is in a later list too.
+            for (var at = 0; at < list.Ids.Length; at += IdempotencyStore.HashBytes)
+                store.TryFree(IdempotencyStore.KeyOf(list.Ids.AsSpan(at, IdempotencyStore.HashBytes)));
+            state.Delete(key);
+        }
+
+        return deleted;
+    }
+
+    /// <param name="Bytes">The size of the ids' rows and of this list.</param>
+    /// <param name="Ids">The hashes of the ids, one after the other.</param>
+    private sealed record ExpiryList(long Bytes, byte[] Ids);
+}

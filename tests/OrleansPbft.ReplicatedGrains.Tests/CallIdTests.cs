@@ -1,0 +1,120 @@
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+public sealed class CallIdTests
+{
+    private static readonly TimeSpan Retention = TimeSpan.FromMinutes(2);
+    private static readonly ClientId Client = new(2);
+
+    private readonly ExecutedGrains _grains = new(
+        replicas: 3,
+        new() { Cluster = new(4), LedgerMiB = 16, CallIdRetentionSeconds = 120, MaxResultBytes = 256 << 10 },
+        new ServiceCollection(),
+        typeof(TicketDispenser)
+    );
+
+    public interface ITicketDispenser : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<string> Draw(int width);
+    }
+
+    private int StoredIds => _grains.Service.Values.Keys(IdempotencyStore.Prefix).Count();
+
+    [Fact]
+    public void An_id_is_free_from_its_expiry_on_and_its_old_list_spares_the_new_row()
+    {
+        Assert.Equal("1", Draw("a"));
+        _grains.Wait(Retention - TimeSpan.FromMicroseconds(1));
+        Assert.Equal("1", Draw("a"));
+        Assert.Equal("2", Draw("a"));
+        Assert.Equal("2", Draw("a"));
+    }
+
+    [Fact]
+    public void A_change_of_the_retention_applies_to_later_calls()
+    {
+        Draw("old");
+        _grains.State.Options.CallIdRetentionSeconds = 60;
+        Draw("new");
+        _grains.Wait(TimeSpan.FromSeconds(90));
+
+        Assert.Equal("1", Draw("old"));
+        Assert.Equal(1, StoredIds);
+    }
+
+    [Fact]
+    public void Deleting_keeps_up_with_large_batches_and_an_idle_cluster_deletes_the_rest_in_pieces()
+    {
+        for (var batch = 0; batch < 3; batch++)
+        {
+            _grains.Submit(Client, Enumerable.Range(0, 100).Select(i => CallOf($"{batch}/{i}", width: 1000).Encode()));
+            Assert.Equal(100, StoredIds);
+            _grains.Wait(2 * Retention);
+            _grains.RestartFirst();
+        }
+
+        Assert.Equal(4, _grains.RunScheduled());
+        Assert.Equal((0, 0), (StoredIds, _grains.Service.CallIds.Bytes));
+        Assert.Empty(_grains.Service.Values.Keys(IdempotencyStore.Rooms));
+        Assert.Empty(_grains.Service.Values.Keys(CallIdSweeper.Prefix));
+    }
+
+    [Fact]
+    public void A_result_of_several_rows_is_repeated_counted_and_deleted()
+    {
+        Assert.Equal(Draw("a", width: 200_000), Draw("a", width: 200_000));
+        Assert.InRange(_grains.Service.CallIds.Bytes, 200_000, 201_000);
+        _grains.Wait(2 * Retention);
+        _grains.RunScheduled();
+
+        Assert.InRange(_grains.Service.State.Size, 0, 5000);
+    }
+
+    [Fact]
+    public void The_forecast_is_the_size_at_which_ids_level_off()
+    {
+        for (var call = 0; call < 120; call++)
+        {
+            _grains.Wait(Retention / 6);
+            Draw($"{call}");
+        }
+
+        var usage = _grains.Service.CallIds;
+        Assert.InRange(usage.ForecastAt(_grains.Now) / usage.Bytes, 0.95, 1.05);
+        Assert.InRange(usage.ForecastAt(_grains.Now.Plus(TimeSpan.FromHours(1))) / usage.Bytes, 0, 0.01);
+    }
+
+    [Fact]
+    public void Only_a_stranger_has_a_limit_and_the_operator_is_warned()
+    {
+        var grains = new ExecutedGrains(typeof(TicketDispenser));
+        var state = grains.Service.Values;
+        state.Put($"{IdempotencyStore.Rooms}{Client}", IdempotencyStore.MaxBytesOfStranger - 1);
+        grains.State.ComputeDigest(); // commits that row
+
+        grains.Call(CallOf("a"), Client);
+        Assert.Equal(Client, grains.Service.CallIds.ClientNearLimit);
+        Assert.Contains("give the client a name", $"{grains.Submit(Client, CallOf("b").Encode())[0]}");
+        Assert.Null(new IdempotencyStore(state, grains.Now).RequireRoom(Client, isListed: true));
+
+        grains.Call(GrainCall.SetRoles($"{Client}", "shop", []));
+        grains.Call(CallOf("b"), Client);
+        Assert.Null(grains.Service.CallIds.ClientNearLimit);
+    }
+
+    private static GrainCall CallOf(string id, int width = 0) =>
+        ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Draw), width) with { Id = id };
+
+    private string Draw(string id, int width = 0) =>
+        ServiceJson.Decode<string>(_grains.Call(CallOf(id, width), Client).Data.Span);
+
+    public sealed class TicketDispenser : ReplicatedGrain, ITicketDispenser
+    {
+        private int _last;
+
+        public Task<string> Draw(int width) => Task.FromResult($"{++_last}".PadLeft(width));
+    }
+}
