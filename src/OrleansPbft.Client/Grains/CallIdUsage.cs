@@ -1,6 +1,6 @@
 using OrleansPbft.Core;
 
-namespace OrleansPbft.Client;
+namespace OrleansPbft;
 
 /// <summary>How much of the state the call ids take. It is only for reports, and differs between replicas.</summary>
 internal sealed record CallIdUsage

@@ -154,7 +154,7 @@ internal sealed class StateTable
     /// <summary>Like <see cref="Scan"/>, for searches that only some replicas make, and that no result may show.</summary>
     public IEnumerable<Row> ScanUncounted(KeyRange keys, bool isDescending)
     {
-        var (written, insertions) = (_writes.ToSorted(), _insertions);
+        var (written, insertions) = (_writes.ToSorted(keys), _insertions);
         keys = new(Cut(keys.From), keys.To is null ? null : Cut(keys.To));
         return new ScanCursor(_empty, keys, isDescending, Remember).SkipRemovals(ScanPart);
 

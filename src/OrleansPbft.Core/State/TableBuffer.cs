@@ -205,7 +205,7 @@ internal sealed class TableBuffer
 
         // Each key of _rows is in one of these two.
         private readonly SortedSet<Row> _sorted = new(Row.ByKey);
-        private readonly Queue<Row> _unsorted = [];
+        private readonly List<Row>?[] _unsorted = new List<Row>[KeyBuckets.Count];
 
         public IEnumerable<RowChange> All => _rows.Select(static pair => new RowChange(pair.Key, pair.Value));
 
@@ -222,8 +222,10 @@ internal sealed class TableBuffer
             current = after;
             if (wasChanged)
                 return earlier;
-            _unsorted.Enqueue(before);
-            SortAllBut(MaxUnsorted);
+            if (Count - _sorted.Count > MaxUnsorted)
+                _sorted.Add(before);
+            else
+                (_unsorted[KeyBuckets.IndexOf(before.KeySpan)] ??= []).Add(before);
             return null;
         }
 
@@ -231,7 +233,7 @@ internal sealed class TableBuffer
         {
             _rows.Clear();
             _sorted.Clear();
-            _unsorted.Clear();
+            Array.Clear(_unsorted);
         }
 
         /// <summary>Merges these changes into a scan of older rows.</summary>
@@ -239,7 +241,7 @@ internal sealed class TableBuffer
         {
             if (Count == 0)
                 return older;
-            SortAllBut(0);
+            Sort(KeyBuckets.Of(keys));
             var first = Row.Removal(keys.From);
             var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
             if (Row.ByKey.Compare(first, last) > 0)
@@ -251,10 +253,16 @@ internal sealed class TableBuffer
             return Row.Merge(changes, older, isDescending);
         }
 
-        private void SortAllBut(int unsorted)
+        private void Sort(KeyBuckets buckets)
         {
-            while (_unsorted.Count > unsorted)
-                _sorted.Add(_unsorted.Dequeue());
+            for (var i = 0; i < _unsorted.Length; i++)
+            {
+                if (!buckets.Contains(i) || _unsorted[i] is not { } rows)
+                    continue;
+                foreach (var row in rows)
+                    _sorted.Add(row);
+                _unsorted[i] = null;
+            }
         }
     }
 }

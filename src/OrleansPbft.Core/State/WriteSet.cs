@@ -18,6 +18,7 @@ internal sealed class WriteSet
     private List<Write> _log = [];
     private Dictionary<Row, int> _latest = new(Row.ByKey); // each written key -> its last entry in the log
     private ImmutableSortedSet<Row> _sorted = None; // the result of the first _sortedCount entries
+    private KeyBuckets _sortedBuckets; // _sorted has only their keys
     private int _sortedCount;
 
     /// <summary>The length of the log.</summary>
@@ -61,7 +62,7 @@ internal sealed class WriteSet
         if (_sortedCount > Count)
         {
             _sorted = _sorted.Remove(change.After);
-            if (previous >= 0)
+            if (previous >= 0 && _sortedBuckets.Contains(change.Before))
                 _sorted = _sorted.Add(change.Before);
             _sortedCount = Count;
         }
@@ -92,19 +93,24 @@ internal sealed class WriteSet
         return changes;
     }
 
-    /// <summary>Returns the last write of each key, in a set that later writes do not change.</summary>
-    public ImmutableSortedSet<Row> ToSorted()
+    /// <summary>Returns the last write of each key in a range, and of some other keys. Later writes do not change the set.</summary>
+    public ImmutableSortedSet<Row> ToSorted(KeyRange keys)
     {
-        if (_sortedCount == Count)
+        var known = _sortedBuckets;
+        _sortedBuckets = new(known.Bits | KeyBuckets.Of(keys).Bits);
+        var first = known == _sortedBuckets ? _sortedCount : 0;
+        if (first == Count)
             return _sorted;
         var sorted = _sorted.ToBuilder();
-        foreach (var write in CollectionsMarshal.AsSpan(_log)[_sortedCount..])
+        for (var i = first; i < Count; i++)
         {
-            if (write.IsOverwritten)
+            var write = _log[i];
+            var row = write.Change.After;
+            if (write.IsOverwritten || !_sortedBuckets.Contains(row) || (i < _sortedCount && known.Contains(row)))
                 continue;
             if (write.Previous >= 0)
-                sorted.Remove(write.Change.After);
-            sorted.Add(write.Change.After);
+                sorted.Remove(row);
+            sorted.Add(row);
         }
 
         _sortedCount = Count;
@@ -118,6 +124,7 @@ internal sealed class WriteSet
         _log.Clear();
         _latest.Clear();
         _sorted = None;
+        _sortedBuckets = default;
         _sortedCount = 0;
         Weight = 0;
     }

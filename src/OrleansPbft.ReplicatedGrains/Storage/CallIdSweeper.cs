@@ -1,7 +1,6 @@
 using System.Buffers.Text;
 using System.Globalization;
 using System.Text;
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 

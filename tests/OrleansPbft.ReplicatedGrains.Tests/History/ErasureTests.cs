@@ -90,7 +90,6 @@ public sealed class ErasureTests
         AssertEnds([ILedger.ServiceName], () => Array.ForEach([proof, onlyMessages], EraseInLedger));
         _grains.Wait(TimeSpan.FromHours(25));
         AssertEnds(["sessions", "~call/", "~outbox/"], () => _grains.RunScheduled());
-        });
         Assert.Equal(["~event/~changes/", "~event/~stream:"], SearchBackup());
         Assert.Equal(["stream", "changes"], SearchReads(feed));
     }

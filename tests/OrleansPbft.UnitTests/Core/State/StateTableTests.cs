@@ -64,6 +64,31 @@ public sealed class StateTableTests
         string Key() => $"{random.Next(300)}";
     }
 
+    [Fact]
+    public void A_scan_of_one_prefix_sees_its_writes_whichever_prefixes_were_sorted_before()
+    {
+        var random = new Random(1);
+        for (var step = 0; step < 2000; step++)
+        {
+            Set($"{Prefix()}{random.Next(20)}", $"{step}");
+            Remove($"{Prefix()}{random.Next(20)}");
+            var savepoint = _table.Save();
+            _table.Set(Make.Bytes($"{Prefix()}{random.Next(20)}"), "undone"u8);
+            _table.Scan(KeyRange.OfPrefix(Make.Bytes(Prefix())));
+            _table.RollbackTo(savepoint);
+
+            var prefix = Prefix();
+            Assert.Equal(
+                _model.Where(row => row.Key.StartsWith(prefix, StringComparison.Ordinal)),
+                Content(_table, prefix, prefix + "~", isDescending: false)
+            );
+            if (random.Next(8) == 0)
+                Commit();
+        }
+
+        string Prefix() => $"key{random.Next(8)}/";
+    }
+
     [Theory]
     [InlineData("ascending")]
     [InlineData("descending")]
