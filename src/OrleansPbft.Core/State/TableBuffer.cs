@@ -242,15 +242,30 @@ internal sealed class TableBuffer
             if (Count == 0)
                 return older;
             Sort(KeyBuckets.Of(keys));
-            var first = Row.Removal(keys.From);
-            var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
-            if (Row.ByKey.Compare(first, last) > 0)
-                return older;
-            var view = _sorted.GetViewBetween(first, last);
-            var changes = (isDescending ? view.Reverse() : view)
-                .Select(original => _rows[original])
-                .Where(row => keys.IsBelowEnd(row.KeySpan));
-            return Row.Merge(changes, older, isDescending);
+            return Row.Merge(Scan(keys, isDescending), older, isDescending);
+        }
+
+        private IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
+        {
+            // Another scan may sort further buckets meanwhile. That invalidates the enumerator, so this scan seeks again.
+            for (var known = 0; known != _sorted.Count; )
+            {
+                known = _sorted.Count;
+                var first = Row.Removal(keys.From);
+                var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
+                if (Row.ByKey.Compare(first, last) > 0)
+                    yield break;
+                var view = _sorted.GetViewBetween(first, last);
+                foreach (var row in isDescending ? view.Reverse() : view)
+                {
+                    if (keys.IsBelowEnd(row.KeySpan))
+                        yield return _rows[row];
+                    if (known == _sorted.Count)
+                        continue;
+                    keys = isDescending ? keys.Below(row.Key.ToArray()) : keys.AtLeast(KeyRange.After(row.KeySpan));
+                    break;
+                }
+            }
         }
 
         private void Sort(KeyBuckets buckets)

@@ -89,7 +89,8 @@ public sealed class ErasureTests
         AssertEnds(["~event/", "~history/"], () => _grains.RunScheduled());
         AssertEnds([ILedger.ServiceName], () => Array.ForEach([proof, onlyMessages], EraseInLedger));
         _grains.Wait(TimeSpan.FromHours(25));
-        AssertEnds(["sessions", "~call/", "~outbox/"], () => _grains.RunScheduled());
+        AssertEnds(["~call/", "~outbox/"], () => _grains.RunScheduled());
+        AssertEnds(["sessions"], () => _grains.Call(CallOf(nameof(IDossier.Rename), "another") with { Key = "b" }));
         Assert.Equal(["~event/~changes/", "~event/~stream:"], SearchBackup());
         Assert.Equal(["stream", "changes"], SearchReads(feed));
     }

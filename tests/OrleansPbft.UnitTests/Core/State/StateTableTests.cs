@@ -78,9 +78,18 @@ public sealed class StateTableTests
             _table.RollbackTo(savepoint);
 
             var prefix = Prefix();
+            var isDescending = step % 2 == 0;
+            var expected = _model.Where(row => row.Key.StartsWith(prefix, StringComparison.Ordinal));
             Assert.Equal(
-                _model.Where(row => row.Key.StartsWith(prefix, StringComparison.Ordinal)),
-                Content(_table, prefix, prefix + "~", isDescending: false)
+                isDescending ? expected.Reverse() : expected,
+                Content(_table, prefix, prefix + "~", isDescending)
+                    .Select(row =>
+                    {
+                        if (random.Next(10) == 0)
+                            _ = _table.Scan(KeyRange.OfPrefix(Make.Bytes(Prefix()))).Any();
+                        return row;
+                    })
+                    .ToArray()
             );
             if (random.Next(8) == 0)
                 Commit();
