@@ -54,13 +54,13 @@ public sealed class SharedRequestTests
         AssertNotExecutedAfterEndlessCall(Boil);
         _grains.Call(Boil);
 
-        Assert.NotEqual(Instant.Never, _grains.Clock.Next.Due);
+        Assert.NotNull(_grains.Service.OldestWork);
     }
 
     [Fact]
     public void Nobody_can_destroy_a_reminder_by_polling_at_the_end_of_a_request()
     {
-        _grains.Call(Boil);
+        _grains.Call(Boil with { Id = null });
         _grains.Now = _grains.Clock.Next.Due;
 
         AssertNotExecutedAfterEndlessCall(GrainCall.Remind);
