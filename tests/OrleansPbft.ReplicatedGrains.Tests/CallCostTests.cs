@@ -37,14 +37,14 @@ public sealed class CallCostTests
     [Theory]
     [InlineData(Features.None, 1.2, 2.1, 0.02, 210, 10_300)]
     [InlineData(Features.Ledger, 1.2, 2.1, 0.02, 210, 10_800)]
-    [InlineData(Features.CallIds, 3.3, 4.1, 1.1, 620, 21_700)]
+    [InlineData(Features.CallIds, 2.2, 3.1, 0.05, 290, 12_900)]
     [InlineData(Features.Users, 1.5, 2.1, 0.05, 210, 12_900)]
     [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 10_300)]
     [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 15_700)]
     [InlineData(Features.History, 3.2, 4.1, 0.02, 390, 15_300)]
     [InlineData(Features.Index, 3.3, 5.1, 0.03, 300, 12_200)]
     [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 16_500)]
-    [InlineData(Features.All, 9, 10.4, 1.2, 1330, 46_000)]
+    [InlineData(Features.All, 7.8, 9.3, 0.1, 960, 35_500)]
     public void A_payment_with_features_keeps_its_budgets(
         Features features,
         double rowsRead,
