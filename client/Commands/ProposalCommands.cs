@@ -53,7 +53,11 @@ internal static class ProposalCommands
             (draft, parse) =>
             {
                 var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-                draft.Set(ClusterConfiguration.SettingsOf(changed).Except(ClusterConfiguration.SettingsOf(draft.Current.Options)));
+                draft.Set(
+                    ClusterConfiguration
+                        .SettingsOf(changed)
+                        .Except(ClusterConfiguration.SettingsOf(draft.Current.Options))
+                );
                 draft.SetAuthority(
                     FoundingOptions.Apply(
                         draft.Current.RoleAuthority,

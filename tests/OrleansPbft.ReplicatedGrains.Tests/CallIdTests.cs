@@ -11,7 +11,13 @@ public sealed class CallIdTests
 
     private readonly ExecutedGrains _grains = new(
         replicas: 3,
-        new() { Cluster = new(4), LedgerMiB = 16, CallIdRetentionSeconds = 120, MaxResultBytes = 256 << 10 },
+        new()
+        {
+            Cluster = new(4),
+            LedgerMiB = 16,
+            CallIdRetentionSeconds = 120,
+            MaxResultBytes = 256 << 10,
+        },
         new ServiceCollection(),
         typeof(TicketDispenser)
     );
@@ -106,7 +112,10 @@ public sealed class CallIdTests
     }
 
     private static GrainCall CallOf(string id, int width = 0) =>
-        ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Draw), width) with { Id = id };
+        ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Draw), width) with
+        {
+            Id = id,
+        };
 
     private string Draw(string id, int width = 0) =>
         ServiceJson.Decode<string>(_grains.Call(CallOf(id, width), Client).Data.Span);

@@ -100,9 +100,7 @@ public sealed class OlderCallerTests
 
     [Fact]
     public void The_same_bytes_are_a_repetition_whatever_an_upgrade_does_to_the_defaults() =>
-        Assert.True(
-            Repeats<Version1.ITollBooth>("""{"axles":2}""", """{"axles":2}""")
-        );
+        Assert.True(Repeats<Version1.ITollBooth>("""{"axles":2}""", """{"axles":2}"""));
 
     [Fact]
     public void An_observer_skips_an_added_parameter_and_refuses_a_renamed_one()
@@ -151,12 +149,16 @@ public sealed class OlderCallerTests
 
     private static GrainCall CallOf(string method, string arguments) =>
         GrainCall.Decode(
-            Encoding.UTF8.GetBytes($$"""{"grain":"TollBooth","key":"1","call":"{{method}}","args":{{arguments}},"id":"a"}""")
+            Encoding.UTF8.GetBytes(
+                $$"""{"grain":"TollBooth","key":"1","call":"{{method}}","args":{{arguments}},"id":"a"}"""
+            )
         );
 
     private static bool Repeats<TFirst>(string first, string second) =>
         CallDigest.Matches(
-            CallDigest.Of(CallOf("Pay", first), GrainMethod.Of(typeof(TFirst).GetMethod("Pay")!), () => CallOf("Pay", first)),
+            CallDigest.Of(CallOf("Pay", first), GrainMethod.Of(typeof(TFirst).GetMethod("Pay")!), () =>
+                CallOf("Pay", first)
+            ),
             CallOf("Pay", second),
             GrainMethod.Of(typeof(ITollBooth).GetMethod("Pay")!),
             () => CallOf("Pay", second)

@@ -22,6 +22,9 @@ internal sealed record CallIdUsage
     public CallIdUsage With(long bytes, Instant now, Instant expiry) =>
         this with
         {
-            Forecast = (ForecastAt(now) + (bytes * ((expiry.Microseconds - now.Microseconds) / WindowMicroseconds)), now),
+            Forecast = (
+                ForecastAt(now) + (bytes * ((expiry.Microseconds - now.Microseconds) / WindowMicroseconds)),
+                now
+            ),
         };
 }

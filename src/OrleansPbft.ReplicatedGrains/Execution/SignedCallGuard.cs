@@ -5,11 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Gives the token of a write at most one <see cref="SignedOutcome"/>, however often it is submitted (ADR 0080).</summary>
-internal sealed class SignedCallGuard(
-    SignedCall signed,
-    ServiceState state,
-    OperationContext context
-)
+internal sealed class SignedCallGuard(SignedCall signed, ServiceState state, OperationContext context)
 {
     private readonly IdempotencyStore _ids = new(state, context.Timestamp);
     private string? _room;
@@ -51,7 +47,9 @@ internal sealed class SignedCallGuard(
                 throw new OperationRejectedException(
                     "The call's id was spent too long ago to be repeated. Read whether the first call has run."
                 );
-            outcome = spent.Digest.Span.SequenceEqual(Digest) ? SignedOutcome.Repeated(spent.Result.Span, spentAt) : SignedOutcome.Conflict;
+            outcome = spent.Digest.Span.SequenceEqual(Digest)
+                ? SignedOutcome.Repeated(spent.Result.Span, spentAt)
+                : SignedOutcome.Conflict;
             return true;
         }
 

@@ -46,10 +46,12 @@ internal sealed class ArgumentShape
                 },
                 IObjectCodec owner => new()
                 {
-                    Members = owner.Members.Members.Zip(owner.Members.FieldCodecs).ToDictionary(
-                        static entry => entry.First.Name,
-                        entry => (entry.Second, DefaultsOf(owner.Type, entry.First, entry.Second))
-                    ),
+                    Members = owner
+                        .Members.Members.Zip(owner.Members.FieldCodecs)
+                        .ToDictionary(
+                            static entry => entry.First.Name,
+                            entry => (entry.Second, DefaultsOf(owner.Type, entry.First, entry.Second))
+                        ),
                     Derived = owner.Derived,
                 },
                 _ => ((Codec)source).Children.ToArray() switch

@@ -50,7 +50,12 @@ internal static class CallDigest
 
     /// <summary>True if a call repeats the one that has this digest. An exact repetition runs no constructor.</summary>
     /// <inheritdoc cref="Of" path="/param"/>
-    public static bool Matches(ReadOnlySpan<byte> stored, GrainCall call, GrainMethod? method, Func<GrainCall?> complete) =>
+    public static bool Matches(
+        ReadOnlySpan<byte> stored,
+        GrainCall call,
+        GrainMethod? method,
+        Func<GrainCall?> complete
+    ) =>
         stored.StartsWith(OfSent(call).AsSpan(..HalfBytes))
         || stored.EndsWith(Of(call, method, complete).AsSpan(^HalfBytes));
 
@@ -93,7 +98,12 @@ internal static class CallDigest
                     var (name, json) = call.Args[i];
                     var reader = new Utf8JsonReader(json.Span);
                     DiffersFromSent |= name is null;
-                    AddMember(name ?? method?.ParameterNames.ElementAtOrDefault(i) ?? $"{i}", parameters, ref reader, json.Span);
+                    AddMember(
+                        name ?? method?.ParameterNames.ElementAtOrDefault(i) ?? $"{i}",
+                        parameters,
+                        ref reader,
+                        json.Span
+                    );
                 }
             }
             catch (InvalidOperationException)
@@ -160,7 +170,11 @@ internal static class CallDigest
                 var name = reader.GetString()!;
                 if (AddMember(name, shape, ref reader, json))
                     declared++;
-                else if (declared == 0 && name == MemberSet.Discriminator && FindDerived(shape, ref reader) is { } derived)
+                else if (
+                    declared == 0
+                    && name == MemberSet.Discriminator
+                    && FindDerived(shape, ref reader) is { } derived
+                )
                     shape = derived;
                 else
                     IsIncomplete |= shape?.Members is not null;

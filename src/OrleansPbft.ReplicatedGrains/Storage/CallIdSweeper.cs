@@ -35,7 +35,8 @@ internal sealed class CallIdSweeper(ServiceState state)
     public CallIdUsage Usage => _usage;
 
     /// <summary>When an idle cluster should poll, in microseconds. The delay lets one poll delete many lists.</summary>
-    public long? PollDue => _firstExpiry == Instant.Never ? null : _firstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
+    public long? PollDue =>
+        _firstExpiry == Instant.Never ? null : _firstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
 
     public void OnRestored()
     {
@@ -81,7 +82,10 @@ internal sealed class CallIdSweeper(ServiceState state)
 
         if (
             _crowded is { } client
-            && (ClientDirectory.Contains(state, client) || !IsCrowded(state.Get<long>($"{IdempotencyStore.Rooms}{client}")))
+            && (
+                ClientDirectory.Contains(state, client)
+                || !IsCrowded(state.Get<long>($"{IdempotencyStore.Rooms}{client}"))
+            )
         )
             _crowded = null;
         _usage = _usage with { Bytes = total, ClientNearLimit = _crowded };
@@ -122,7 +126,10 @@ internal sealed class CallIdSweeper(ServiceState state)
         for (var i = 0; i < names.Length; i++)
             Base64Url.DecodeFromUtf8(names[i].Span, hashes.AsSpan(i * IdempotencyStore.HashBytes));
         state.Put(
-            string.Create(CultureInfo.InvariantCulture, $"{Prefix}{expiry.Microseconds:D19}.{Encoding.UTF8.GetString(names[0].Span)}"),
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{Prefix}{expiry.Microseconds:D19}.{Encoding.UTF8.GetString(names[0].Span)}"
+            ),
             new ExpiryList(bytes, hashes)
         );
         _firstExpiry = Instant.Min(_firstExpiry, expiry);

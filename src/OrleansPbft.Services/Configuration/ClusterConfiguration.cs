@@ -254,7 +254,8 @@ internal sealed class ClusterConfiguration
     }
 
     private static bool IsImplied(KeyValuePair<string, string> setting) =>
-        setting.Key == Setting.CallIdRetention && setting.Value == Format(ProtocolOptions.DefaultCallIdRetentionSeconds);
+        setting.Key == Setting.CallIdRetention
+        && setting.Value == Format(ProtocolOptions.DefaultCallIdRetentionSeconds);
 
     /// <remarks>The retention is optional, because the cluster files of old receipts lack it.</remarks>
     private int ReadOption(string name) =>

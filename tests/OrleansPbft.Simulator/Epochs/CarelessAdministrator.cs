@@ -158,7 +158,10 @@ internal sealed class CarelessAdministrator(EpochRun run)
         }
 
         var name = Setting.Option + run.Random.Pick([.. AgreedParameters.Names]);
-        var now = long.Parse(ClusterConfiguration.SettingsOf(Current.Options).ToDictionary()[name], CultureInfo.InvariantCulture);
+        var now = long.Parse(
+            ClusterConfiguration.SettingsOf(Current.Options).ToDictionary()[name],
+            CultureInfo.InvariantCulture
+        );
         var value = run.Random.Pick(
             -1,
             0,

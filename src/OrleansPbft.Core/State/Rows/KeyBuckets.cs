@@ -16,7 +16,9 @@ internal readonly record struct KeyBuckets(ulong Bits)
 
     /// <summary>The buckets that the keys of a range can be in.</summary>
     public static KeyBuckets Of(KeyRange keys) =>
-        new(keys.From.AsSpan().CommonPrefixLength(keys.To) >= sizeof(uint) ? 1UL << IndexOf(keys.From) : ulong.MaxValue);
+        new(
+            keys.From.AsSpan().CommonPrefixLength(keys.To) >= sizeof(uint) ? 1UL << IndexOf(keys.From) : ulong.MaxValue
+        );
 
     public bool Contains(int index) => ((Bits >> index) & 1) != 0;
 

@@ -223,8 +223,11 @@ internal sealed class ReplicaMetrics : IDisposable
         Gauge("pbft.call_ids.size", "By", "The part of the state that call ids take.", static health =>
             health.Storage?.CallIdBytes
         );
-        Gauge("pbft.call_ids.forecast", "By", "The size that call ids will reach at their recent rate.", static health =>
-            health.Storage?.CallIdForecastBytes
+        Gauge(
+            "pbft.call_ids.forecast",
+            "By",
+            "The size that call ids will reach at their recent rate.",
+            static health => health.Storage?.CallIdForecastBytes
         );
         Gauge("pbft.ledger.size", "By", "The size of the ledger's retained entries.", static health =>
             health.Storage?.Ledger?.SizeBytes
