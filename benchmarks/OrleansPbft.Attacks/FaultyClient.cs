@@ -22,6 +22,9 @@ internal sealed class FaultyClient(
 
     private static readonly TimeSpan RetransmitAfter = TimeSpan.FromSeconds(30);
 
+    /// <summary>A replica does not answer a read that it has abandoned.</summary>
+    private static readonly TimeSpan NextReadAfter = TimeSpan.FromSeconds(3);
+
     private readonly WireLimits _limits = new(connection.Cluster.Options);
     private readonly byte[] _expectedText = Encoding.UTF8.GetBytes(attack.ExpectedText);
     private readonly ConcurrentDictionary<(SessionId Session, long Number), Call> _calls = [];
@@ -91,9 +94,9 @@ internal sealed class FaultyClient(
             {
                 connection.Transport.Send(to, call.Envelope, traceParent: null);
                 await call
-                    .Answered.Task.WaitAsync(RetransmitAfter, CancellationToken.None)
+                    .Answered.Task.WaitAsync(attack.IsRead ? NextReadAfter : RetransmitAfter, CancellationToken.None)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            } while (!call.Answered.Task.IsCompleted);
+            } while (!attack.IsRead && !call.Answered.Task.IsCompleted);
         }
     }
 
@@ -122,17 +125,10 @@ internal sealed class FaultyClient(
 
     private void OnAnswer((SessionId, long) id, ReadOnlyMemory<byte> encoded)
     {
-        if (
-            !_calls.TryGetValue(id, out var call)
-            || call.CountAnswer()
-                != (
-                    attack.IsStaggered ? 1
-                    : attack.IsRead ? _limits.Replicas
-                    : _limits.Quorum
-                )
-        )
+        if (!_calls.TryGetValue(id, out var call))
             return;
-        if (OperationResults.TryRead(encoded, out var results))
+        var answers = call.CountAnswer();
+        if (answers == 1 && OperationResults.TryRead(encoded, out var results))
         {
             _firstResult ??= results[0] with { Data = results[0].Data.ToArray() };
             Interlocked.Add(
@@ -143,6 +139,8 @@ internal sealed class FaultyClient(
             );
         }
 
+        if (answers != (attack.IsStaggered ? 1 : attack.IsRead ? _limits.Replicas : _limits.Quorum))
+            return;
         _calls.TryRemove(id, out _);
         call.Answered.SetResult();
     }

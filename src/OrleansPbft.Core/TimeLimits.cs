@@ -14,7 +14,10 @@ internal static class TimeLimits
     /// <summary>A trial skips the rest of its draft after this time, so that other clients get their turn.</summary>
     public static readonly TimeSpan TrialSlice = TimeSpan.FromSeconds(1);
 
-    /// <summary>Replaces <see cref="TrialSlice"/> once jobs have become this long while another caller is active.</summary>
+    /// <summary>
+    /// A read of many calls ends after one to two turns. A trial ends after one turn, once jobs have become this long while
+    /// another caller is active.
+    /// </summary>
     public static readonly TimeSpan Turn = TrialSlice / 4;
 
     /// <summary>A single call of this duration is long. Shorter delays also come from the collector and the kernel.</summary>
@@ -103,6 +106,7 @@ internal static class TimeLimits
     static TimeLimits()
     {
         Invariant.RequireAbove(BatchBehindRead, ReadSlice + WatchdogTick, "one pause abandons no quick read");
+        Invariant.RequireAbove(BatchBehindRead, 2 * Turn, "a read of short calls ends before it is abandoned");
         Invariant.RequireAbove(Turn, LongCall, "a turn has room for several short calls");
         Invariant.RequireAbove(RequestBurst, LongCall, "one short call puts no client in debt");
         Invariant.RequireAbove(HangGrace, 2 * WatchdogTick, "one pause does not make a slow call hang");

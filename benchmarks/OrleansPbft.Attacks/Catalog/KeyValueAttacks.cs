@@ -9,7 +9,7 @@ internal static class KeyValueAttacks
     public const string Service = nameof(KeyValueStore);
 
     private const int Entries = 200_000;
-    private const int LargeEntries = 512;
+    private const int LargeEntries = 256;
     private const int RowsPerPattern = 64_000;
 
     private static readonly byte[] LargeValue = new byte[KeyValueStore.MaxValueBytes];

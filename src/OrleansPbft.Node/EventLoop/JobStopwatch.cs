@@ -10,16 +10,17 @@ internal readonly record struct TurnTime(TimeSpan Total, TimeSpan LongCalls);
 /// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
 /// <see cref="Stop"/>.
 /// </summary>
-/// <param name="turn">How long a trial, or one read, may go on beginning calls.</param>
+/// <param name="turn">How long a trial may go on beginning calls.</param>
 internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn) : ICallMonitor
 {
     /// <summary>A smaller read is probably a caller's own bundle, which is of use only as a whole.</summary>
     private const int MinReadCalls = 4;
 
-    private readonly Lock _gate = new(); // guards the next four fields, which the job's thread may read without it
+    private readonly Lock _gate = new(); // guards the next five fields, which the job's thread may read without it
     private Dictionary<RequestId, TurnTime> _times = [];
     private RequestId? _running;
     private TurnTime _finished; // of the running request's earlier calls
+    private TimeSpan _longest; // of those calls
     private long _callBegan;
 
     private long? _jobBegan;
@@ -32,11 +33,12 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn
 
     /// <remarks>
     /// A request of several users ends after a long call, which shows their client whose call it was. A read ends only
-    /// after a power of two of its calls, so that replicas of similar speed give equal answers.
+    /// after a power of two of its calls, so that replicas of similar speed give equal answers. Its longest call
+    /// does not count, because that call may have met a pause or the compiler.
     /// </remarks>
     public bool IsTurnOver =>
         (_hasSeveralCallers && CallTime >= TimeLimits.LongCall)
-        || (isRead && _calls >= MinReadCalls && int.IsPow2(_calls) && _finished.Total + CallTime >= turn);
+        || (isRead && _calls >= MinReadCalls && int.IsPow2(_calls) && _finished.Total + TimeSpans.Min(TimeSpan.Zero, CallTime - _longest) >= TimeLimits.Turn);
 
     private TimeSpan CallTime => time.GetElapsedTime(_callBegan);
 
@@ -77,6 +79,7 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn
         var now = time.GetTimestamp();
         var took = time.GetElapsedTime(_callBegan, now);
         _finished = new(_finished.Total + took, _finished.LongCalls + (took >= TimeLimits.LongCall ? took : default));
+        _longest = TimeSpans.Max(_longest, took);
         _callBegan = now;
     }
 
@@ -85,6 +88,6 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn
         EndCall();
         if (_running is { } request)
             _times[request] = _finished;
-        (_running, _finished) = (next, default);
+        (_running, _finished, _longest) = (next, default, default);
     }
 }

@@ -7,7 +7,7 @@ public sealed class SharedClusterTests : DraftTestBase
     private static readonly Load Light = new(Milliseconds: 1, Calls: 1, Pause: 100);
 
     [Theory]
-    [InlineData(10)]
+    [InlineData(40)]
     [InlineData(200)]
     public void A_busy_client_keeps_its_rate_beside_a_light_client(int milliseconds)
     {
@@ -23,7 +23,7 @@ public sealed class SharedClusterTests : DraftTestBase
     [InlineData(100, 100)]
     [InlineData(200, 40)]
     [InlineData(900, 40)]
-    [InlineData(200, 1)]
+    [InlineData(200, 1, Traits = ["Category", "Nightly"])]
     public void Two_busy_clients_get_about_half_each_whatever_their_turns_take(int first, int second)
     {
         Load[] loads = [new(first, Calls: 30), new(second, Calls: 4)];

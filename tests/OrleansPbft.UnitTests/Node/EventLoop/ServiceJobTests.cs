@@ -199,7 +199,7 @@ public sealed class ServiceJobTests : IDisposable
         RunJobs();
 
         Assert.True(OperationResults.TryRead(job.Answers[0].Results, out var results));
-        Assert.Equal(64, results.Count(static result => result.Status == ExecutionStatus.Done));
+        Assert.Equal(16, results.Count(static result => result.Status == ExecutionStatus.Done));
     }
 
     [Theory]
