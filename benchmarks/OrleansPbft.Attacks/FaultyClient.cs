@@ -139,7 +139,14 @@ internal sealed class FaultyClient(
             );
         }
 
-        if (answers != (attack.IsStaggered ? 1 : attack.IsRead ? _limits.Replicas : _limits.Quorum))
+        if (
+            answers
+            != (
+                attack.IsStaggered ? 1
+                : attack.IsRead ? _limits.Replicas
+                : _limits.Quorum
+            )
+        )
             return;
         _calls.TryRemove(id, out _);
         call.Answered.SetResult();

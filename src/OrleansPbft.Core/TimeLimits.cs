@@ -14,10 +14,7 @@ internal static class TimeLimits
     /// <summary>A trial skips the rest of its draft after this time, so that other clients get their turn.</summary>
     public static readonly TimeSpan TrialSlice = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// A read of many calls ends after one to two turns. A trial ends after one turn, once jobs have become this long while
-    /// another caller is active.
-    /// </summary>
+    /// <summary>A read of many calls ends after one to two turns, before its client would have it ordered.</summary>
     public static readonly TimeSpan Turn = TrialSlice / 4;
 
     /// <summary>A single call of this duration is long. Shorter delays also come from the collector and the kernel.</summary>

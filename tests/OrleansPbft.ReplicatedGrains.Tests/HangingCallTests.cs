@@ -542,9 +542,7 @@ public sealed class HangingCallTests : IDisposable
     private Task<string?> Start(ServiceJob job)
     {
         var ended = new TaskCompletionSource<string?>(TaskCreationOptions.RunContinuationsAsynchronously);
-        _thread.Start(job, new JobStopwatch(_time, job is ReadJob, TimeSpan.FromSeconds(1)), () =>
-            ended.SetResult(job.Problem)
-        );
+        _thread.Start(job, new JobStopwatch(_time, job is ReadJob), () => ended.SetResult(job.Problem));
         return ended.Task;
     }
 

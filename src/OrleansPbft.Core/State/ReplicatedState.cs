@@ -573,6 +573,11 @@ internal sealed class ReplicatedState
             if (reply is null && (Endorsed.Includes(request) ? calls.IsSettled(context.Position) : HasRoomFor(request)))
             {
                 using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
+                if (
+                    agreed is { FailsNext: true }
+                    && agreed.Outcomes.Length < context.Position + request.Operations.Length
+                )
+                    scheduler.OnRequestFailed();
                 reply = RequestAdmission.ReplyOf(request, Execute(batch, request, context, calls), view, self);
             }
 

@@ -34,12 +34,12 @@ internal sealed class ClientDemand
 
     private bool IsWaiting => _request is not null || _read is not null;
 
-    public void OnAsked(RequestId id, bool isRead, Instant now)
+    public void OnAsked(RequestId id, bool isRead, bool isPrompt, Instant now)
     {
         var silence = now.Since(SeenAt);
         if (silence > TimeLimits.ClientActivity)
             (_score, _request, _read) = (0, null, null);
-        else if (!IsWaiting && silence > TimeLimits.ThinkTime)
+        else if (!isPrompt && !IsWaiting && silence > TimeLimits.ThinkTime)
             _score = Math.Max(0, _score - LatePenalty);
         See(now);
         if (isRead)

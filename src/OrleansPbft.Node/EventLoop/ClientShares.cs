@@ -58,20 +58,14 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
             return _accounts.TryGetValue(client, out var account) ? Throttle(account, clock.Now) : default;
     }
 
-    /// <summary>True if a caller other than this client was lately active, and could be served now.</summary>
-    public bool HasOtherCaller(ClientId client)
-    {
-        lock (_gate)
-            return FindCaller(AccountOf(client), clock.Now, TimeSpan.Zero) is not null;
-    }
-
     /// <summary>Notes that a caller waits for a request or a read. Do not report background operations.</summary>
-    public void OnAsked(RequestId id, bool isRead)
+    /// <param name="isPrompt">True to assume that the client has asked at once after its last answer.</param>
+    public void OnAsked(RequestId id, bool isRead, bool isPrompt = false)
     {
         lock (_gate)
         {
             var account = AccountOf(id.Client);
-            account.Demand.OnAsked(id, isRead, clock.Now.Plus(-_stalled));
+            account.Demand.OnAsked(id, isRead, isPrompt, clock.Now.Plus(-_stalled));
             if (!_callers.Remove(account) && _callers.Count == MaxTracked)
                 _callers.RemoveAt(0);
             _callers.Add(account);

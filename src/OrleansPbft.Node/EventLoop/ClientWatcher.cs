@@ -61,13 +61,22 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     {
         if (sequence <= replica.LastExecuted)
             return;
+        // A backup that was spared a large draft hears of its requests only after their trial (ADR 0084).
         foreach (var request in batch.Requests)
-            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false);
+        {
+            var isPrompt = batch.Outcome is not null && request.Operations.Length > 1;
+            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false, isPrompt);
+        }
     }
 
-    private void OnAsked(RequestId id, ReadOnlySpan<ReadOnlyMemory<byte>> operations, bool isRead)
+    private void OnAsked(
+        RequestId id,
+        ReadOnlySpan<ReadOnlyMemory<byte>> operations,
+        bool isRead,
+        bool isPrompt = false
+    )
     {
-        if (operations is [var first, ..] && !replica.IsBackground(first))
-            shares.OnAsked(id, isRead);
+        if (operations is not [var first, ..] || !replica.IsBackground(first))
+            shares.OnAsked(id, isRead, isPrompt || operations.IsEmpty); // a probe stands for a large read
     }
 }

@@ -10,8 +10,7 @@ internal readonly record struct TurnTime(TimeSpan Total, TimeSpan LongCalls);
 /// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
 /// <see cref="Stop"/>.
 /// </summary>
-/// <param name="turn">How long a trial may go on beginning calls.</param>
-internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn) : ICallMonitor
+internal sealed class JobStopwatch(TimeProvider time, bool isRead) : ICallMonitor
 {
     /// <summary>A smaller read is probably a caller's own bundle, which is of use only as a whole.</summary>
     private const int MinReadCalls = 4;
@@ -28,8 +27,7 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn
     private (ClientId, string?)? _firstCaller;
     private bool _hasSeveralCallers;
 
-    public bool IsOverdue =>
-        _jobBegan is { } began && time.GetElapsedTime(began) >= (isRead ? TimeLimits.ReadSlice : turn);
+    public bool IsOverdue => isRead && _jobBegan is { } began && time.GetElapsedTime(began) >= TimeLimits.ReadSlice;
 
     /// <remarks>
     /// A request of several users ends after a long call, which shows their client whose call it was. A read ends only
@@ -38,7 +36,12 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, TimeSpan turn
     /// </remarks>
     public bool IsTurnOver =>
         (_hasSeveralCallers && CallTime >= TimeLimits.LongCall)
-        || (isRead && _calls >= MinReadCalls && int.IsPow2(_calls) && _finished.Total + TimeSpans.Min(TimeSpan.Zero, CallTime - _longest) >= TimeLimits.Turn);
+        || (
+            isRead
+            && _calls >= MinReadCalls
+            && int.IsPow2(_calls)
+            && _finished.Total + TimeSpans.Min(TimeSpan.Zero, CallTime - _longest) >= TimeLimits.Turn
+        );
 
     private TimeSpan CallTime => time.GetElapsedTime(_callBegan);
 

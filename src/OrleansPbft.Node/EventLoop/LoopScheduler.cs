@@ -57,7 +57,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private Dictionary<RequestId, TurnTime> _trialTimes = []; // of the last trial, and not charged yet
     private Workload _current;
     private long _switchedAt;
-    private Instant _shortTurnsUntil;
+    private bool _hasRequestFailed;
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
 
@@ -187,14 +187,15 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsDebugged => context.ServiceThread?.IsDebugged == true;
 
+    public void OnRequestFailed() => _hasRequestFailed = true;
+
     public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
 
     public bool IsThrottled(ClientId client) => shares.Clients.ThrottledUntil(client) > context.Clock.Now;
 
     public void Start(ServiceJob job)
     {
-        var turn = context.Clock.Now < _shortTurnsUntil ? TimeLimits.Turn : TimeLimits.TrialSlice;
-        var stopwatch = new JobStopwatch(_time, isRead: job is ReadJob, turn);
+        var stopwatch = new JobStopwatch(_time, isRead: job is ReadJob);
         if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);
@@ -248,7 +249,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private void Collect(EndedServiceJob ended)
     {
         ended.Job.IsDone = true;
-        ShortenTurnsIfNeeded(ended.Times);
         if (ended.Job is not ReadJob job)
         {
             _trialTimes = ended.Times;
@@ -259,18 +259,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         {
             ChargeRead(read.Client, ended.Times.GetValueOrDefault(ReadJob.IdOf(read)), results?.Length ?? 0);
             _causes.Add((Account.Of(read.Client), Effects: 1)); // the answer
-        }
-    }
-
-    /// <summary>A request that is cut short must be sent again. So turns are long until that has delayed a caller.</summary>
-    private void ShortenTurnsIfNeeded(Dictionary<RequestId, TurnTime> times)
-    {
-        var total = TimeSpan.Zero;
-        foreach (var (request, took) in times)
-        {
-            total += took.Total;
-            if (total >= TimeLimits.Turn && shares.Clients.HasOtherCaller(request.Client))
-                _shortTurnsUntil = context.Clock.Now.Plus(TimeLimits.ClientThrottle);
         }
     }
 
@@ -293,6 +281,12 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var client = request.Id.Client;
         NoteCost(Account.Of(client), _requestTime);
         _trialTimes.Remove(request.Id, out var trial);
+        if (_hasRequestFailed)
+            trial = trial with { LongCalls = trial.Total };
+        // If f + 1 replicas have ended a trial differently, the other replicas try the draft after them.
+        if (_hasRequestFailed || trial.Total >= TimeLimits.TrialSlice)
+            trial = trial with { Total = 2 * trial.Total };
+        _hasRequestFailed = false;
         var execution = _requestTime + trial.Total;
         _execution += execution;
         var cost = new ClientCost(

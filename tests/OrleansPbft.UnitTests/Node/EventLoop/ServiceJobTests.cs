@@ -177,18 +177,18 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false, 34)]
-    [InlineData(true, 9)]
-    public void Turns_become_short_once_a_long_trial_has_delayed_another_caller(bool hasCompany, int calls)
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_trial_of_short_calls_counts_as_a_long_call_only_if_it_fails(bool fails)
     {
-        if (hasCompany)
-            Clients.OnAsked(Make.Id(1, client: 2), isRead: false);
-        Try(Make.Request(1, operations: "300"));
-        Commit(accepted: 1);
+        Try(
+            Make.Request(1, client: 1, operations: "0"),
+            Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", 70)])
+        );
 
-        Try(Make.Request(2, operations: [.. Enumerable.Repeat("30", 100)]));
+        Commit(accepted: fails ? 1 : 71, fails);
 
-        Assert.Equal(calls, Replica.LastTrial!.Outcomes.Count(static outcome => !outcome.IsEmpty));
+        Assert.Equal(fails, IsThrottled(2));
     }
 
     [Fact]
@@ -208,7 +208,7 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData("bob", 50, true)]
     public void A_long_call_ends_only_a_request_of_several_users(string second, int milliseconds, bool ends)
     {
-        var stopwatch = new JobStopwatch(_time, isRead: false, TimeLimits.TrialSlice);
+        var stopwatch = new JobStopwatch(_time, isRead: false);
         stopwatch.OnRequest(Make.Id(1));
         foreach (var user in (string[])["ann", second])
         {
