@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft;
 
 /// <summary>How much of the state the call ids take. It is only for reports, and differs between replicas.</summary>
