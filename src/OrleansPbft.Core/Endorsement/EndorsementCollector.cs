@@ -55,7 +55,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         var asked = Replica.NeedsState ? peers : _rotation.Next();
         _unasked = peers.Except(asked);
         // Only a trial pauses a backup's time-outs, so all backups must get a slow draft well before they suspect us.
-        _askAllAt = Now.Plus(Timeout / 8);
+        _askAllAt = Now.Plus(Timeout / 4);
         Send(draft, asked);
     }
 

@@ -13,8 +13,8 @@ namespace OrleansPbft.Core;
 /// <param name="turn">How far a chosen replica's time may get ahead before it is replaced. Long turns keep its caches warm.</param>
 internal sealed class ExecutorRotation(ReplicaSet candidates, int count, TimeSpan turn = default)
 {
-    public const int MinBackoff = 4;
-    public const int MaxBackoff = 1024;
+    private const int MinBackoff = 4;
+    private const int MaxBackoff = 64;
 
     /// <summary>Waiting in vain counts so many times, so that a replica that is down is rarely tried.</summary>
     private const int SilenceWeight = 32;

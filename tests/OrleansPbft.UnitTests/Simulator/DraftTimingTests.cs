@@ -181,7 +181,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
         {
             cluster.TimingOf = static (_, _) => new(Ms(9000));
 
-            Assert.InRange(cluster.CallAndWait().Latency, TimeSpan.Zero, Ms(9250) + Messages); // so no second trial
+            Assert.InRange(cluster.CallAndWait().Latency, TimeSpan.Zero, Ms(9500) + Messages); // so no second trial
         });
 
     private void WithLargeDrafts(Action<DraftCluster> run) => ForEachSeed(run, areDraftsLarge: true);
