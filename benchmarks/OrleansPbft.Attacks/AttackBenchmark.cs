@@ -10,10 +10,10 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     private const int Baselines = 5;
     private const double Target = 0.4;
 
-    /// <summary>One compaction or one long request can decide a short window. A lower ratio is measured again, for longer.</summary>
+    /// <summary>One compaction or one long request can decide a short window. A lower ratio is measured for longer.</summary>
     private const double Doubtful = 0.42;
 
-    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(8);
+    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(10);
 
     /// <summary>The silos compile their hot code during this time.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(20);
@@ -24,6 +24,8 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(0.5);
 
     private readonly Queue<double> _baselines = [];
+
+    private double Baseline => _baselines.Order().ElementAt(Baselines / 2);
 
     /// <summary>Returns true if every attack was executed, left 0.4 of the throughput, and made no honest call fail.</summary>
     public async Task<bool> RunAsync(Attack[] attacks)
@@ -40,10 +42,7 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
         foreach (var (index, attack) in attacks.Index())
         {
             await Console.Error.WriteAsync($"{index + 1} of {attacks.Length}: ");
-            var duration = TimeSpans.Max(window, attack.MinWindow);
-            var row = await MeasureAsync(attack, duration);
-            if (row is { Ratio: < Doubtful, Failed: 0 } && duration < LongWindow)
-                row = await MeasureAsync(attack, LongWindow);
+            var row = await MeasureAsync(attack, TimeSpans.Max(window, attack.MinWindow));
             if (row is not { Executed: > 0, Failed: 0, Ratio: >= Target })
                 missed.Add(attack.Name);
             Console.WriteLine(
@@ -65,13 +64,24 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     {
         var spent = Stopwatch.StartNew();
         var run = await attack.PrepareAsync(federation);
-        await federation.WaitForDebtsAsync();
         await federation.TakeLongestStepAsync();
         using var stop = new CancellationTokenSource();
         var attacking = Task.Run(() => run(stop.Token));
         var lead = await MeasureAsync(Lead);
         var during = await MeasureAsync(duration);
+        if (duration < LongWindow && during.Rate < Doubtful * Baseline)
+        {
+            var rest = await MeasureAsync(LongWindow - duration);
+            during = rest with
+            {
+                Rate = double.Lerp(rest.Rate, during.Rate, duration / LongWindow),
+                Failed = during.Failed + rest.Failed,
+                Slowest = TimeSpans.Max(during.Slowest, rest.Slowest),
+            };
+        }
+
         await stop.CancelAsync();
+        await federation.ForgiveDebtsUntilAsync(attacking);
         var executed = await attacking;
         await federation.WaitForScheduledWorkAsync();
         CallerReport[] reports = [lead, during, await callers.AskAsync<CallerReport>()];
@@ -79,14 +89,13 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
         var after = await MeasureAsync(Pause);
         _baselines.Dequeue();
         _baselines.Enqueue(after.Rate);
-        var baseline = _baselines.Order().ElementAt(Baselines / 2);
 
         await Console.Error.WriteLineAsync(
-            $"{during.Rate:F0} of {baseline:F0} calls/s, in {spent.Elapsed.TotalSeconds:F1} s. Longest step: {step.Cause}"
+            $"{during.Rate:F0} of {Baseline:F0} calls/s, in {spent.Elapsed.TotalSeconds:F1} s. Longest step: {step.Cause}"
         );
         return new(
             executed,
-            during.Rate / baseline,
+            during.Rate / Baseline,
             reports.Sum(static report => report.Failed) + after.Failed,
             reports.Max(static report => report.Slowest),
             step.LongestStep

@@ -110,16 +110,13 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
         return keys;
     }
 
-    /// <summary>Waits until the attacking clients have no debts, which would weaken the next attack.</summary>
-    public async Task WaitForDebtsAsync()
+    /// <summary>Lets a stopped attack drain unthrottled, and leaves no debts that would weaken the next attack.</summary>
+    public async Task ForgiveDebtsUntilAsync(Task drained)
     {
-        foreach (var (silo, key) in _silos.SelectMany(silo => new[] { (silo, AttackerKey), (silo, FounderKey) }))
+        for (var isDrained = false; !isDrained; )
         {
-            await silo.WaitUntilAsync<bool>(
-                static isThrottled => !isThrottled,
-                nameof(ProbedSilo.IsThrottled),
-                $"{key.PublicKey.ClientId}"
-            );
+            isDrained = await Task.WhenAny(drained, Task.Delay(50)) == drained;
+            await Task.WhenAll(_silos.Select(static silo => silo.AskAsync<bool>(nameof(ProbedSilo.ForgiveDebts))));
         }
     }
 

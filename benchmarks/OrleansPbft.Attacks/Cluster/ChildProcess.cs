@@ -10,6 +10,7 @@ internal sealed class ChildProcess : IDisposable
     private const string AnswerPrefix = "answer: ";
 
     private readonly Channel<string> _answers = Channel.CreateUnbounded<string>();
+    private readonly SemaphoreSlim _asking = new(1);
     private readonly Process _process;
 
     /// <param name="log">The file for all output but the answers.</param>
@@ -50,8 +51,16 @@ internal sealed class ChildProcess : IDisposable
 
     public async Task<T> AskAsync<T>(params string[] command)
     {
-        await _process.StandardInput.WriteLineAsync(string.Join(' ', command));
-        return JsonSerializer.Deserialize<T>(await _answers.Reader.ReadAsync())!;
+        await _asking.WaitAsync();
+        try
+        {
+            await _process.StandardInput.WriteLineAsync(string.Join(' ', command));
+            return JsonSerializer.Deserialize<T>(await _answers.Reader.ReadAsync())!;
+        }
+        finally
+        {
+            _asking.Release();
+        }
     }
 
     /// <summary>Repeats a command until its answer meets a condition.</summary>
@@ -71,5 +80,6 @@ internal sealed class ChildProcess : IDisposable
         _process.Kill();
         _process.WaitForExit();
         _process.Dispose();
+        _asking.Dispose();
     }
 }

@@ -50,7 +50,7 @@ internal sealed class ProbedSilo(
                 [nameof(ReplicaGauges.LastExecuted)] => Host!.Gauges.LastExecuted,
                 [nameof(ReplicaGauges.StableCheckpoint)] => Host!.Gauges.StableCheckpoint,
                 [nameof(TakeLongestStep)] => TakeLongestStep(),
-                [nameof(IsThrottled), var client] => IsThrottled(client),
+                [nameof(ForgiveDebts)] => ForgiveDebts(),
                 [nameof(HasScheduledWork)] => HasScheduledWork(),
                 [nameof(Count), var what] => Count(what),
                 [nameof(SetAttack), .. var name] => SetAttack(name.SingleOrDefault()),
@@ -72,8 +72,11 @@ internal sealed class ProbedSilo(
             ? throw new InvalidOperationException($"Delete the kept folder after a change of the benchmark. {reason}")
             : epochs.Cluster.Info.Epoch > 0 && Host is { Gauges.Pending: < 100, Health.IsReady: true };
 
-    public bool IsThrottled(string client) =>
-        ClientId.TryParse(client, out var id) && Host!.Loop.Shares.Clients.ThrottledUntil(id) != default;
+    public bool ForgiveDebts()
+    {
+        Host!.Loop.Shares.Clients.Clear();
+        return true;
+    }
 
     /// <summary>Moves the rotation on towards replica 0. Returns true if that replica is the primary.</summary>
     public bool ResignUnlessFirst()

@@ -121,6 +121,18 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         }
     }
 
+    /// <summary>Forgets all clients and their debts, so that a benchmark need not wait for those between two attacks.</summary>
+    public void Clear()
+    {
+        lock (_gate)
+        {
+            _accounts.Clear();
+            _callers.Clear();
+            _busy.Clear();
+            _heavy.Clear();
+        }
+    }
+
     /// <summary>Lists the clients that have lately waited longest.</summary>
     public ThrottleDocument[] Describe()
     {
