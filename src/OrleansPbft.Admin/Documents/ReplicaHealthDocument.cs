@@ -94,7 +94,7 @@ public sealed record ReplicaHealthDocument
         init;
     }
 
-    /// <summary>Up to eight clients that the replica has throttled for at least 1 s, and still within the last 10 s.</summary>
+    /// <summary>Up to 16 clients that the replica has throttled for at least 1 s, and still within the last 10 s.</summary>
     public IReadOnlyList<ThrottleDocument> Throttles
     {
         get => field ?? [];

@@ -22,6 +22,7 @@ internal sealed class ClientDemand
     private RequestId? _read;
     private int _score;
     private Instant _answeredAt;
+    private Instant _waitsSince; // without an answer to any request
 
     /// <summary>When the client last asked, was answered, or was kept from asking.</summary>
     public Instant SeenAt { get; private set; }
@@ -37,11 +38,13 @@ internal sealed class ClientDemand
     public void OnAsked(RequestId id, bool isRead, bool isPrompt, Instant now)
     {
         var silence = now.Since(SeenAt);
-        if (silence > TimeLimits.ClientActivity)
+        if (silence > (IsWaiting ? TimeLimits.LongestJob : TimeLimits.ClientActivity))
             (_score, _request, _read) = (0, null, null);
         else if (!isPrompt && !IsWaiting && silence > TimeLimits.ThinkTime)
             _score = Math.Max(0, _score - LatePenalty);
         See(now);
+        if (_request is null)
+            _waitsSince = now;
         if (isRead)
             _read = id;
         else if (_request is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
@@ -55,6 +58,14 @@ internal sealed class ClientDemand
         if (now > _answeredAt)
             _score = Math.Min(MaxScore, _score + 1);
         _answeredAt = now;
+        if (_request?.Session == id.Session)
+        {
+            // A starved client gets too few answers to show that it is busy.
+            if (now.Since(_waitsSince) >= TimeLimits.TrialSlice)
+                _score = MaxScore;
+            _waitsSince = now;
+        }
+
         See(now);
         if (_request == id)
             _request = null;

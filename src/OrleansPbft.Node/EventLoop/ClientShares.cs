@@ -24,7 +24,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     /// </summary>
     private const int ScheduledWeight = 3;
 
-    private const int MaxTracked = 8;
+    private const int MaxTracked = 16;
     private const int MinPruned = 4096;
 
     /// <summary>A client yields at most this long at a time, because the other clients may catch up or leave.</summary>
@@ -150,9 +150,12 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
 
     private void Charge(ClientAccount account, in ClientCost cost, Instant now)
     {
+        var caller = FindCaller(account, now, cost.Time);
         if (FindBusy(account, now) is { } rival)
         {
-            var total = (cost.Time + cost.Surcharge) * Weigh(account, rival, cost.Time, now);
+            var total =
+                (cost.Time + cost.Surcharge)
+                * Weigh(account, caller is not null && IsBusy(caller, now) ? caller : rival, cost.Time, now);
             account.Work.Charge(now.Plus(_virtualLead), cost.Time, Fraction, total - cost.Time);
             var least = IsBusy(account, now)
                 ? Instant.Min(account.Work.ThrottledUntil, rival.Work.ThrottledUntil)
@@ -162,7 +165,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
                 .Since(now);
         }
 
-        if (FindCaller(account, now, cost.Time) is not { } caller)
+        if (caller is null)
             return;
         if (cost.IsOfMessage)
             account.Messages.Charge(now, cost.Time, Fraction, cost.Surcharge);

@@ -29,6 +29,18 @@ public sealed class ClientShareTests
         Assert.Equal(yields, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
     }
 
+    [Theory]
+    [InlineData(900, false)]
+    [InlineData(1000, true)]
+    public void A_starved_client_is_presumed_busy(int waited, bool isBusy)
+    {
+        _shares.OnAsked(Make.Id(1), isRead: false);
+        _time.Advance(waited * Millisecond);
+        _shares.OnAnswered(Make.Id(1), Now);
+
+        Assert.Equal(isBusy, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+    }
+
     [Fact]
     public void A_debt_holds_nobody_back_once_the_busy_client_has_left()
     {
