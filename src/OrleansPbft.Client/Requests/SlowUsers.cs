@@ -8,8 +8,8 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <remarks>
 /// Replicas end a request after a user's long or failing call. So the last call that ran in a slow or shortened request
-/// is suspect. A user who is suspect twice in a row is <em>isolated</em>: each call has a request of its own, and its
-/// latency then shows what the call costs. One quick call ends the isolation.
+/// is suspect, and its user gets a debt, which time and quick calls pay off. A user who is suspect again before that is
+/// <em>isolated</em> until the debt is paid: each call has a request of its own, whose latency shows what the call costs.
 /// </remarks>
 internal sealed class SlowUsers
 {
@@ -18,14 +18,20 @@ internal sealed class SlowUsers
     /// <summary>Leaves an isolated user a third of the time, which is less than the key's share for long calls.</summary>
     private const int RestFactor = 2;
 
+    /// <summary>A debt outlasts the rest, so that the user's next calls are isolated too.</summary>
+    private const int DebtFactor = 4;
+
     /// <summary>The usual latency follows a faster request at once, and slower requests over about this many.</summary>
     private const int Smoothing = 32;
 
-    private readonly Dictionary<int, (bool IsIsolated, TimeSpan Delay, Instant RestsUntil)> _suspects = [];
+    private readonly Dictionary<int, (bool IsIsolated, Instant PaidAt, Instant RestsUntil)> _suspects = [];
     private TimeSpan? _usualLatency;
     private (int User, Instant ActiveUntil) _latest;
     private Instant _previousActiveUntil; // of the latest user other than that
     private QueuedCall? _isolatedCall;
+    private Instant _isolatedDelayEnded;
+
+    private bool IsIsolatedCallUnderWay => _isolatedCall is { HasEnded: false, Node: null };
 
     /// <summary>
     /// When an isolated user's next call may leave. One such call is under way at a time, so that none seems slow because
@@ -34,12 +40,12 @@ internal sealed class SlowUsers
     public Instant NextTurnOf(int user) =>
         Instant.Min(
             OthersActiveUntil(user),
-            _isolatedCall is { HasEnded: false, Node: null } ? Instant.Never : _suspects[user].RestsUntil
+            IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil
         );
 
     /// <summary>Nobody is isolated unless other users are active.</summary>
     public bool IsIsolated(int user, Instant now) =>
-        _suspects.GetValueOrDefault(user).IsIsolated && now < OthersActiveUntil(user);
+        _suspects.TryGetValue(user, out var suspect) && suspect.IsIsolated && now < suspect.PaidAt && now < OthersActiveUntil(user);
 
     public void OnCalled(QueuedCall call)
     {
@@ -66,11 +72,11 @@ internal sealed class SlowUsers
         if (last != _isolatedCall)
             _usualLatency = TimeSpans.Min(latency, usual + ((latency - usual) / Smoothing));
 
-        var isSuspect = isSlow || (isCut && latency >= TimeLimits.LongCall);
-        foreach (var call in isSuspect ? [] : ran)
-            _suspects.Remove(call.User);
-        if (isSuspect && last.User != QueuedCall.NoUser)
-            Suspect(last, delay, now);
+        var hasWaitedForIsolated = last != _isolatedCall && (IsIsolatedCallUnderWay || last.TakenAt < _isolatedDelayEnded);
+        if (!isSlow && !(isCut && latency >= TimeLimits.LongCall))
+            Credit(ran, now);
+        else if (last.User != QueuedCall.NoUser && (isCut || hasFailed || !hasWaitedForIsolated))
+            Suspect(last, TimeSpans.Max(delay, TimeLimits.LongCall), now);
     }
 
     private Instant OthersActiveUntil(int user) => user == _latest.User ? _previousActiveUntil : _latest.ActiveUntil;
@@ -79,10 +85,25 @@ internal sealed class SlowUsers
     {
         if (_suspects.Count == MaxSuspects)
             _suspects.Clear();
-        var wasSuspect = _suspects.TryGetValue(call.User, out var before);
+        var paidAt = _suspects.GetValueOrDefault(call.User).PaidAt;
+        var debt = Instant.Max(paidAt, now).Since(now) + (DebtFactor * delay);
+        var rest = TimeSpan.Zero;
+        if (call == _isolatedCall)
+            (rest, _isolatedDelayEnded) = (TimeSpans.Min(RestFactor * delay, TimeLimits.ClientThrottle), now);
+        _suspects[call.User] = (
+            IsIsolated: call.TakenAt < paidAt,
+            PaidAt: now.Plus(TimeSpans.Min(debt, 2 * TimeLimits.ClientThrottle)),
+            RestsUntil: now.Plus(rest)
+        );
+    }
 
-        // One long delay may be a view change, so the shorter of two counts.
-        var rest = call == _isolatedCall ? RestFactor * TimeSpans.Min(delay, before.Delay) : TimeSpan.Zero;
-        _suspects[call.User] = (wasSuspect, delay, now.Plus(TimeSpans.Min(rest, TimeLimits.ClientThrottle)));
+    /// <summary>A quick request pays a little, which soon frees a user whom other clients or a view change have delayed.</summary>
+    private void Credit(ReadOnlySpan<QueuedCall> ran, Instant now)
+    {
+        foreach (var call in ran)
+        {
+            if (_suspects.Remove(call.User, out var suspect) && now < suspect.PaidAt)
+                _suspects[call.User] = suspect with { PaidAt = suspect.PaidAt.Plus(-TimeLimits.LongCall / ran.Length) };
+        }
     }
 }

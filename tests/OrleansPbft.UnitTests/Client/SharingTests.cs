@@ -341,8 +341,28 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(await _test.Transport.NextAsync());
         await resting.InTime();
 
-        await CallAsync('s', slow); // the quick call has ended the isolation
+        for (var call = 0; call < 70; call++)
+            await CallAsync('s', TimeSpan.Zero);
+        await CallAsync('s', slow); // the quick calls have paid the debt
         await CallAsync('s', slow);
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(10)]
+    public async Task Quick_calls_between_slow_calls_spare_a_user_no_rest(int quickCalls)
+    {
+        await CallAsync('a', TimeSpan.Zero);
+        for (var page = 0; page < 3; page++)
+        {
+            for (var call = 0; call < quickCalls; call++)
+                await CallAsync('s', TimeSpan.Zero);
+            await CallAsync('s', TimeLimits.Turn);
+        }
+
+        _ = Submit(CallOf('s'));
+
+        Assert.False(_test.Transport.TryNext(out _));
     }
 
     [Fact]
