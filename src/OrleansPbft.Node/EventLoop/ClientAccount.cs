@@ -16,7 +16,7 @@ internal readonly record struct ClientCost(
 );
 
 /// <summary>What <see cref="ClientShares"/> knows of one client. The lock of that class guards the account.</summary>
-internal sealed class ClientAccount(ClientId client, ClientId organisation)
+internal sealed class ClientAccount(ClientId client, ShareGroup organisation) : Shareholder
 {
     /// <summary>Waits with shorter gaps between them are reported as one throttling.</summary>
     private static readonly TimeSpan ReportedFor = TimeSpan.FromSeconds(10);
@@ -28,22 +28,23 @@ internal sealed class ClientAccount(ClientId client, ClientId organisation)
     private string _reason = "";
 
     /// <inheritdoc cref="ReplicatedState.OrganisationOf"/>
-    public ClientId Organisation => organisation;
+    public ShareGroup Organisation => organisation;
 
     public ClientDemand Demand { get; } = new();
-
-    /// <summary>All work beside busy clients. Its times are those of the virtual clock.</summary>
-    public TimeShare Work { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
-
-    public TimeShare LongCalls { get; } = new(TimeLimits.LongCallBurst, TimeLimits.ClientThrottle);
 
     public TimeShare Messages { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
 
     /// <summary>Until when the client waits even for an idle replica.</summary>
-    public Instant BlockedUntil => Instant.Max(LongCalls.ThrottledUntil, Messages.ThrottledUntil);
+    public Instant BlockedUntil => Instant.Max(LongCallsPaidAt, Messages.ThrottledUntil);
 
-    /// <summary>Until when the client counts among the keys of its organisation that take large turns.</summary>
-    public Instant HeavyUntil { get; set; }
+    /// <summary>When the client's last long call is paid for, by the client and by its organisation.</summary>
+    public Instant LongCallsPaidAt { get; set; }
+
+    public override TimeSpan PatienceAt(in ShareTime time) =>
+        BlockedUntil <= time.Now ? Demand.PatienceAt(time) : TimeSpan.Zero;
+
+    public override bool HasCalled(TimeSpan within, in ShareTime time) =>
+        BlockedUntil <= time.Now && time.Listening.Since(Demand.SeenAt) <= within;
 
     public void OnThrottled(Instant now, Instant until)
     {
@@ -54,7 +55,7 @@ internal sealed class ClientAccount(ClientId client, ClientId organisation)
         _waited += until.Since(Instant.Max(now, _waitEnds));
         _waitEnds = until;
         _reason =
-            LongCalls.ThrottledUntil > now ? ThrottleDocument.LongCalls
+            LongCallsPaidAt > now ? ThrottleDocument.LongCalls
             : Messages.ThrottledUntil > now ? ThrottleDocument.Flood
             : ThrottleDocument.Share;
     }

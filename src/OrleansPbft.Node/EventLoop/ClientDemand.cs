@@ -2,76 +2,94 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Tells whether a client is <em>busy</em>: whether it asks again as soon as it is answered, so that each delay lowers its
-/// rate. Not thread-safe.
-/// </summary>
+/// <summary>One moment on the clocks of <see cref="ClientShares"/>.</summary>
+/// <param name="Listening">Stands still while the replica cannot receive, which therefore makes no client seem slow.</param>
+/// <param name="Idle">For how long in all the replica has had neither a job nor a batch under way.</param>
+internal readonly record struct ShareTime(Instant Now, Instant Listening, TimeSpan Idle);
+
+/// <summary>Tells whether a client is <em>busy</em>, so that others should yield to it. Not thread-safe.</summary>
 /// <remarks>
 /// A busy client leaves a gap after each answer. If another client's long turn began in every gap, that client would set
-/// the pace. So a client stays busy through its gaps, as in anticipatory disk scheduling (Iyer and Druschel, 2001). Each
-/// prompt return earns it one <see cref="TimeLimits.ThinkTime"/> of that patience.
+/// the pace. So a client stays busy through its gaps, as in anticipatory disk scheduling (Iyer and Druschel, 2001).
+/// It earns that <em>patience</em> only by being served, and spends it all the time, except while it is throttled or
+/// waits for a replica that works. So a message that is parked or dropped gains its sender nothing.
 /// </remarks>
 internal sealed class ClientDemand
 {
-    private const int LightScore = 5;
-    private const int MaxScore = 30;
-    private const int LatePenalty = 3;
+    /// <summary>An answer earns this part of its delay, because a starved client gets few answers.</summary>
+    private const double DelayFraction = 1.0 / 16;
 
-    // Only the newest are kept. So a message that is never answered counts only until the client's next message.
-    private RequestId? _request;
-    private RequestId? _read;
-    private int _score;
+    /// <summary>Below zero, so that a single call makes nobody busy.</summary>
+    private static readonly TimeSpan MinPatience = -3 * TimeLimits.ThinkTime;
+
+    private (RequestId Id, Instant AskedAt)? _request; // the newest, if it has no answer
+    private (RequestId Id, Instant AskedAt)? _read;
+    private TimeSpan _patience = MinPatience; // at SeenAt
+    private TimeSpan _idleWhenSeen;
+    private Instant _waitsSince; // without any answer
     private Instant _answeredAt;
-    private Instant _waitsSince; // without an answer to any request
 
-    /// <summary>When the client last asked, was answered, or was kept from asking.</summary>
+    /// <summary>When the client last asked, was served, or was kept from asking, on the listening clock.</summary>
     public Instant SeenAt { get; private set; }
 
-    /// <summary>Until when the client is busy, if nothing else happens.</summary>
-    public Instant BusyUntil =>
-        _score <= LightScore
-            ? new(long.MinValue)
-            : SeenAt.Plus(IsWaiting ? TimeLimits.ClientActivity : (_score - LightScore) * TimeLimits.ThinkTime);
-
-    private bool IsWaiting => _request is not null || _read is not null;
-
-    public void OnAsked(RequestId id, bool isRead, bool isPrompt, Instant now)
+    /// <summary>How much longer the client may be anticipated; zero or less if it is not busy.</summary>
+    public TimeSpan PatienceAt(in ShareTime time)
     {
-        var silence = now.Since(SeenAt);
-        if (silence > (IsWaiting ? TimeLimits.LongestJob : TimeLimits.ClientActivity))
-            (_score, _request, _read) = (0, null, null);
-        else if (!isPrompt && !IsWaiting && silence > TimeLimits.ThinkTime)
-            _score = Math.Max(0, _score - LatePenalty);
-        See(now);
-        if (_request is null)
-            _waitsSince = now;
-        if (isRead)
-            _read = id;
-        else if (_request is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
-            _request = id;
+        var silence = time.Listening.Since(SeenAt);
+        var spent = IsWaiting(time) ? TimeSpans.Min(silence, time.Idle - _idleWhenSeen) : silence;
+        return _patience - TimeSpans.Max(TimeSpan.Zero, spent);
     }
 
-    public void OnAnswered(RequestId id, Instant now)
+    /// <param name="age">For how long the client has already waited at other replicas.</param>
+    public void OnAsked(RequestId id, bool isRead, TimeSpan age, in ShareTime time)
     {
-        if (!IsWaiting)
-            return; // the answer to a background operation
-        if (now > _answeredAt)
-            _score = Math.Min(MaxScore, _score + 1);
-        _answeredAt = now;
-        if (_request?.Session == id.Session)
+        if (!IsWaiting(time))
         {
-            // A starved client gets too few answers to show that it is busy.
-            if (now.Since(_waitsSince) >= TimeLimits.TrialSlice)
-                _score = MaxScore;
-            _waitsSince = now;
+            (_request, _read, _waitsSince) = (null, null, time.Listening);
+            SeenAt = Instant.Min(SeenAt.Plus(age), time.Listening);
         }
 
-        See(now);
-        if (_request == id)
+        Settle(time, earned: TimeSpan.Zero);
+        if (isRead)
+            _read = (id, time.Listening);
+        else if (_request?.Id is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
+            _request = (id, time.Listening);
+    }
+
+    public void OnServed(TimeSpan work, in ShareTime time)
+    {
+        if (IsWaiting(time))
+            Settle(time, earned: work);
+    }
+
+    public void OnAnswered(RequestId id, in ShareTime time)
+    {
+        if (!IsWaiting(time))
+            return; // the answer to a background operation
+        var now = time.Listening;
+        if (now > _answeredAt)
+            Settle(time, earned: TimeLimits.ThinkTime + (DelayFraction * now.Since(_waitsSince)));
+        _answeredAt = _waitsSince = now;
+        var lostBefore = now.Plus(-TimeLimits.ClientActivity);
+        if (_request?.Id == id || _request?.AskedAt < lostBefore)
             _request = null;
-        if (_read == id)
+        if (_read?.Id == id || _read?.AskedAt < lostBefore)
             _read = null;
     }
 
-    public void See(Instant at) => SeenAt = Instant.Max(SeenAt, at);
+    /// <summary>Notes that the client's messages will not be read for a time.</summary>
+    public void OnThrottled(TimeSpan wait, in ShareTime time)
+    {
+        Settle(time, earned: TimeSpan.Zero);
+        SeenAt = Instant.Max(SeenAt, time.Listening.Plus(wait));
+    }
+
+    private bool IsWaiting(in ShareTime time) =>
+        (_request ?? _read) is not null && time.Listening.Since(SeenAt) <= TimeLimits.LongestJob;
+
+    private void Settle(in ShareTime time, TimeSpan earned)
+    {
+        _patience = TimeSpans.Min(TimeSpans.Max(PatienceAt(time), MinPatience) + earned, TimeLimits.Turn);
+        (SeenAt, _idleWhenSeen) = (Instant.Max(SeenAt, time.Listening), time.Idle);
+    }
 }

@@ -5,9 +5,8 @@ namespace OrleansPbft.Node;
 
 /// <summary>Decides which clients must let their turns pass, in all queues of a replica (ADR 0081). Thread-safe.</summary>
 /// <remarks>
-/// <para><b>A client in debt yields to busy clients that owe less</b>, and only for as long as they stay busy
-/// (<see cref="ClientDemand"/>). Debts are paid off by a virtual clock, as in WF2Q+. That clock runs at least as fast as
-/// the real one, and never lags behind the busy client that owes least. So that client is never throttled.</para>
+/// <para><b>Busy organisations share the time, and the busy keys of each share its part</b> (<see cref="ShareGroup"/>).
+/// So nothing that an organisation does with its keys changes what the others get.</para>
 /// <para><b>Long calls and floods have fixed shares beside any other caller</b>, because they delay even a light client.
 /// Only their senders ever wait for an idle replica.</para>
 /// </remarks>
@@ -15,29 +14,21 @@ namespace OrleansPbft.Node;
 internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? organisationOf = null)
 {
     /// <summary>
-    /// The share that a client may always have. It is below a half, because the rounds of agreement take time too.
-    /// </summary>
-    private const double Fraction = 0.4;
-
-    /// <summary>
     /// Scheduled work counts this many times, because the client whose calls schedule that work has its own share too.
     /// </summary>
     private const int ScheduledWeight = 3;
 
-    private const int MaxTracked = 16;
+    private const int MaxDescribed = 16;
     private const int MinPruned = 4096;
-
-    /// <summary>A client yields at most this long at a time, because the other clients may catch up or leave.</summary>
-    private static readonly TimeSpan Recheck = 5 * TimeLimits.ThinkTime;
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ClientId, ClientAccount> _accounts = [];
-    private readonly ClientAccount _scheduled = new(client: default, organisation: default);
-    private readonly List<ClientAccount> _callers = []; // the most recent last
-    private readonly List<ClientAccount> _busy = []; // those that owe least; some may no longer be busy
-    private readonly List<ClientAccount> _heavy = [];
-    private TimeSpan _virtualLead; // of the virtual clock over the real one
-    private TimeSpan _stalled; // by how much the clock of ClientDemand lags behind the real one
+    private readonly Dictionary<ClientId, ShareGroup> _organisations = [];
+    private ShareGroup _all = new();
+    private ClientAccount _scheduled = new(client: default, organisation: new());
+    private TimeSpan _stalled;
+    private TimeSpan _idle; // before _idleSince
+    private Instant? _idleSince; // on the listening clock
     private int _pruneAt = MinPruned;
 
     /// <summary>How long a silo should wait before it polls for scheduled work; zero or less if it need not.</summary>
@@ -59,16 +50,15 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     }
 
     /// <summary>Notes that a caller waits for a request or a read. Do not report background operations.</summary>
-    /// <param name="isPrompt">True to assume that the client has asked at once after its last answer.</param>
-    public void OnAsked(RequestId id, bool isRead, bool isPrompt = false)
+    /// <param name="age">For how long the client has already waited at other replicas.</param>
+    public void OnAsked(RequestId id, bool isRead, TimeSpan age = default)
     {
         lock (_gate)
         {
             var account = AccountOf(id.Client);
-            account.Demand.OnAsked(id, isRead, isPrompt, clock.Now.Plus(-_stalled));
-            if (!_callers.Remove(account) && _callers.Count == MaxTracked)
-                _callers.RemoveAt(0);
-            _callers.Add(account);
+            account.Demand.OnAsked(id, isRead, age, TimeAt(clock.Now));
+            account.Organisation.TrackCaller(account);
+            _all.TrackCaller(account.Organisation);
         }
     }
 
@@ -79,9 +69,22 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         {
             if (!_accounts.TryGetValue(id.Client, out var account))
                 return;
-            account.Demand.OnAnswered(id, now.Plus(-_stalled));
-            if (IsBusy(account, now) && !_busy.Contains(account))
-                TrackBusy(account, now);
+            var time = TimeAt(now);
+            account.Demand.OnAnswered(id, time);
+            if (!account.IsBusy(time))
+                return;
+            account.Organisation.TrackBusy(account, time);
+            _all.TrackBusy(account.Organisation, time);
+        }
+    }
+
+    /// <summary>Notes whether the replica has neither a job nor a batch under way from now on.</summary>
+    public void SetIdle(bool isIdle)
+    {
+        lock (_gate)
+        {
+            var time = TimeAt(clock.Now);
+            (_idle, _idleSince) = (time.Idle, isIdle ? time.Listening : null);
         }
     }
 
@@ -100,7 +103,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         lock (_gate)
         {
             var account = AccountOf(client);
-            Charge(account, cost, now);
+            Charge(account, cost, weight: 1, TimeAt(now));
             return Throttle(account, now).Since(now);
         }
     }
@@ -116,7 +119,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         lock (_gate)
         {
             var isEarly = Throttle(_scheduled, now) > now;
-            Charge(_scheduled, cost, now);
+            Charge(_scheduled, cost, ScheduledWeight, TimeAt(now));
             return isEarly;
         }
     }
@@ -127,9 +130,8 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         lock (_gate)
         {
             _accounts.Clear();
-            _callers.Clear();
-            _busy.Clear();
-            _heavy.Clear();
+            _organisations.Clear();
+            (_all, _scheduled) = (new(), new(client: default, organisation: new()));
         }
     }
 
@@ -144,124 +146,49 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
                     .Values.Select(account => account.Describe(now))
                     .OfType<ThrottleDocument>()
                     .OrderByDescending(static throttle => throttle.Seconds)
-                    .Take(MaxTracked),
+                    .Take(MaxDescribed),
             ];
     }
 
-    private void Charge(ClientAccount account, in ClientCost cost, Instant now)
+    private ShareTime TimeAt(Instant now)
     {
-        var caller = FindCaller(account, now, cost.Time);
-        if (FindBusy(account, now) is { } rival)
-        {
-            var total =
-                (cost.Time + cost.Surcharge)
-                * Weigh(account, caller is not null && IsBusy(caller, now) ? caller : rival, cost.Time, now);
-            account.Work.Charge(now.Plus(_virtualLead), cost.Time, Fraction, total - cost.Time);
-            var least = IsBusy(account, now)
-                ? Instant.Min(account.Work.ThrottledUntil, rival.Work.ThrottledUntil)
-                : rival.Work.ThrottledUntil;
-            _virtualLead = Instant
-                .Max(now.Plus(_virtualLead), least.Plus(TimeLimits.RequestBurst / Fraction))
-                .Since(now);
-        }
+        var listening = now.Plus(-_stalled);
+        return new(now, listening, _idle + listening.Since(_idleSince ?? listening));
+    }
 
-        if (caller is null)
+    private void Charge(ClientAccount account, in ClientCost cost, int weight, in ShareTime time)
+    {
+        var (organisation, now) = (account.Organisation, time.Now);
+        if (!cost.IsOfMessage)
+            account.Demand.OnServed(cost.Time, time);
+        var hasHalf = _all.TryCharge(organisation, cost, weight, time);
+        organisation.TryCharge(account, cost, hasHalf ? 2 * weight : weight, time);
+
+        var lately = cost.Time + TimeLimits.ClientActivity; // a caller may have been waiting for this work
+        var delaysOthers = _all.HasCaller(except: organisation, lately, time);
+        if (!delaysOthers && !organisation.HasCaller(except: account, lately, time))
             return;
         if (cost.IsOfMessage)
-            account.Messages.Charge(now, cost.Time, Fraction, cost.Surcharge);
-        if (cost.LongCalls > TimeSpan.Zero)
-            account.LongCalls.Charge(
-                now,
-                cost.LongCalls,
-                Fraction,
-                cost.LongCalls * (Weigh(account, caller, cost.Time, now) - 1)
-            );
+            account.Messages.Charge(now, cost.Time, ShareGroup.Fraction, cost.Surcharge);
+        if (cost.LongCalls <= TimeSpan.Zero)
+            return;
+        account.LongCalls.Charge(now, cost.LongCalls, ShareGroup.Fraction, (weight - 1) * cost.LongCalls);
+        if (delaysOthers)
+            organisation.LongCalls.Charge(now, cost.LongCalls, ShareGroup.Fraction);
+        account.LongCallsPaidAt = Instant.Max(account.LongCalls.ThrottledUntil, organisation.LongCalls.ThrottledUntil);
     }
 
     private Instant Throttle(ClientAccount account, Instant now)
     {
-        var until = account.BlockedUntil;
-        var paidAt = account.Work.ThrottledUntil.Plus(-_virtualLead);
-        if (
-            paidAt > now
-            && FindBusy(account, now) is { } rival
-            && rival.Work.ThrottledUntil < account.Work.ThrottledUntil
-        )
-        {
-            var rivalLeavesAt = Instant.Min(rival.Demand.BusyUntil.Plus(_stalled), now.Plus(Recheck));
-            until = Instant.Max(until, Instant.Min(paidAt, rivalLeavesAt));
-        }
-
+        var (organisation, time) = (account.Organisation, TimeAt(now));
+        var yieldsUntil = Instant.Max(_all.YieldsUntil(organisation, time), organisation.YieldsUntil(account, time));
+        var until = Instant.Max(account.BlockedUntil, yieldsUntil);
         if (until <= now)
             return default;
-        if (IsBusy(account, now))
-            account.Demand.See(until.Plus(-_stalled)); // its messages are not read meanwhile
+        if (account.IsBusy(time))
+            account.Demand.OnThrottled(until.Since(now), time);
         account.OnThrottled(now, until);
         return until;
-    }
-
-    /// <summary>
-    /// Returns how many times a turn counts. Towards other organisations, the keys of one organisation that take large
-    /// turns have one share together.
-    /// </summary>
-    private int Weigh(ClientAccount account, ClientAccount rival, TimeSpan turn, Instant now) =>
-        account == _scheduled ? ScheduledWeight
-        : turn < TimeLimits.ThinkTime || rival.Organisation == account.Organisation ? 1
-        : CountHeavy(account, now);
-
-    private int CountHeavy(ClientAccount account, Instant now)
-    {
-        _heavy.RemoveAll(other => other == account || other.HeavyUntil < now);
-        _heavy.Add(account);
-        account.HeavyUntil = now.Plus(2 * TimeLimits.ClientThrottle);
-        return _heavy.Count(other => other.Organisation == account.Organisation);
-    }
-
-    private bool IsBusy(ClientAccount account, Instant now) =>
-        account.Demand.BusyUntil > now.Plus(-_stalled) && account.BlockedUntil <= now;
-
-    /// <summary>Finds the busy client that owes least.</summary>
-    private ClientAccount? FindBusy(ClientAccount except, Instant now)
-    {
-        ClientAccount? least = null;
-        foreach (var other in _busy)
-        {
-            if (other != except && IsBusy(other, now) && !(least?.Work.ThrottledUntil <= other.Work.ThrottledUntil))
-                least = other;
-        }
-
-        return least;
-    }
-
-    /// <summary>Finds an active caller that could be served now, of another organisation if possible.</summary>
-    /// <param name="work">The duration of the work that has just ended, for which that caller may have been waiting.</param>
-    private ClientAccount? FindCaller(ClientAccount except, Instant now, TimeSpan work)
-    {
-        var since = now.Plus(-_stalled - work - TimeLimits.ClientActivity);
-        ClientAccount? found = null;
-        foreach (var other in _callers)
-        {
-            if (other == except || other.Demand.SeenAt < since || other.BlockedUntil > now)
-                continue;
-            if (other.Organisation != except.Organisation)
-                return other;
-            found = other;
-        }
-
-        return found;
-    }
-
-    private void TrackBusy(ClientAccount account, Instant now)
-    {
-        _busy.Add(account);
-        if (_busy.Count <= MaxTracked)
-            return;
-        var dropped = account;
-        foreach (var other in _busy)
-            dropped = RankOf(other) > RankOf(dropped) ? other : dropped;
-        _busy.Remove(dropped);
-
-        Instant RankOf(ClientAccount other) => IsBusy(other, now) ? other.Work.ThrottledUntil : Instant.Never;
     }
 
     private ClientAccount AccountOf(ClientId client)
@@ -270,17 +197,28 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
             return account;
         if (_accounts.Count >= _pruneAt)
             Prune(clock.Now);
-        return _accounts[client] = new(client, organisationOf?.Invoke(client) ?? client);
+        var id = organisationOf?.Invoke(client) ?? client;
+        return _accounts[client] = new(client, _organisations.GetValueOrDefault(id) ?? (_organisations[id] = new()));
     }
 
     /// <summary>Few accounts remain, because a debt takes at least <see cref="TimeLimits.RequestBurst"/> of the time.</summary>
     private void Prune(Instant now)
     {
+        HashSet<ShareGroup> used = [];
         foreach (var (client, account) in _accounts)
         {
-            var owes = account.BlockedUntil > now || account.Work.ThrottledUntil > now.Plus(_virtualLead);
-            if (!owes && !_busy.Contains(account) && !_callers.Contains(account))
+            var organisation = account.Organisation;
+            var owes = account.BlockedUntil > now || organisation.IsInDebt(account, now);
+            if (owes || (_all.Tracks(organisation) && organisation.Tracks(account)))
+                used.Add(organisation);
+            else
                 _accounts.Remove(client);
+        }
+
+        foreach (var (id, organisation) in _organisations)
+        {
+            if (!used.Contains(organisation) && !_all.IsInDebt(organisation, now))
+                _organisations.Remove(id);
         }
 
         _pruneAt = _accounts.Count + MinPruned;

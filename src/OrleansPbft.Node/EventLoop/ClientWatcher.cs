@@ -8,8 +8,13 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 {
+    /// <summary>A generous estimate of a call's trial, for a backup that has not seen it.</summary>
+    private static readonly TimeSpan TrialOfCall = TimeSpan.FromMilliseconds(1);
+
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
+    private SequenceNumber _proposed; // in the latest draft or proposal
+    private bool _isIdle;
 
     /// <summary>A backup first sees most requests in the primary's batches.</summary>
     public void OnInput(in Input input)
@@ -39,6 +44,13 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
             shares.OnAnswered(new(effect.ReadReplyMessage.Client, default, effect.ReadReplyMessage.Number), now);
     }
 
+    public void OnIterationEnded()
+    {
+        var isIdle = ((IReplicaState)replica).RunningJob is null && _proposed <= replica.LastExecuted;
+        if (isIdle != _isIdle)
+            shares.SetIdle(_isIdle = isIdle);
+    }
+
     /// <summary>Begins, renews and shortens the pauses of clients, before the leader's round at the same time.</summary>
     /// <param name="overdrawn">The throttled clients of whose pauses the leader may not know.</param>
     public void UpdatePauses(LeaderSupervisor leader, HashSet<ClientId> overdrawn, Instant now)
@@ -61,11 +73,13 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     {
         if (sequence <= replica.LastExecuted)
             return;
+        _proposed = sequence;
+
         // A backup that was spared a large draft hears of its requests only after their trial (ADR 0084).
         foreach (var request in batch.Requests)
         {
-            var isPrompt = batch.Outcome is not null && request.Operations.Length > 1;
-            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false, isPrompt);
+            var age = batch.Outcome is null ? TimeSpan.Zero : request.Operations.Length * TrialOfCall;
+            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false, age);
         }
     }
 
@@ -73,10 +87,10 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
         RequestId id,
         ReadOnlySpan<ReadOnlyMemory<byte>> operations,
         bool isRead,
-        bool isPrompt = false
+        TimeSpan age = default
     )
     {
         if (operations is not [var first, ..] || !replica.IsBackground(first))
-            shares.OnAsked(id, isRead, isPrompt || operations.IsEmpty); // a probe stands for a large read
+            shares.OnAsked(id, isRead, age);
     }
 }

@@ -527,6 +527,7 @@ internal sealed class ReplicaLoop
         _observer.OnPerformed();
         _sender.Flush(now);
         _observer.OnIterated(_scheduler.EndIteration(effects));
+        _clients.OnIterationEnded();
     }
 
     private void Perform(Instant now, in Effect effect)

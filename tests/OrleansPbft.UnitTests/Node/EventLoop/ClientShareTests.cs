@@ -30,15 +30,17 @@ public sealed class ClientShareTests
     }
 
     [Theory]
-    [InlineData(900, false)]
+    [InlineData(250, false)]
     [InlineData(1000, true)]
-    public void A_starved_client_is_presumed_busy(int waited, bool isBusy)
+    public void A_starved_client_is_busy_for_a_moment(int waited, bool isBusy)
     {
         _shares.OnAsked(Make.Id(1), isRead: false);
         _time.Advance(waited * Millisecond);
         _shares.OnAnswered(Make.Id(1), Now);
 
         Assert.Equal(isBusy, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+        _time.Advance(50 * Millisecond);
+        Assert.False(IsThrottled(2));
     }
 
     [Fact]
@@ -119,6 +121,30 @@ public sealed class ClientShareTests
         var waits = expected.Select(_ => _shares.Charge(Make.Client(2), new(cost, LongCalls: cost))).ToArray();
 
         Assert.Equal(expected, waits.Select(static wait => (int)Math.Max(0, wait.TotalSeconds)));
+    }
+
+    [Fact]
+    public void An_organisation_has_one_burst_of_long_calls_and_only_their_senders_wait()
+    {
+        Call(times: 1);
+        _shares.OnAsked(Make.Id(1, client: 17), isRead: false);
+
+        for (var key = 10; key < 14; key++)
+            _shares.Charge(Make.Client(key), new(900 * Millisecond, LongCalls: 900 * Millisecond));
+
+        Assert.Equal((false, true, false), (IsThrottled(10), IsThrottled(13), IsThrottled(17)));
+    }
+
+    [Fact]
+    public void A_crowd_of_new_keys_erases_no_debt()
+    {
+        Call(times: 50);
+        _shares.Charge(Make.Client(10), new(900 * Millisecond));
+
+        for (var key = 100; key < 5000; key++)
+            _shares.OnAsked(Make.Id(1, key), isRead: false);
+
+        Assert.True(_shares.Charge(Make.Client(11), default) > TimeSpan.Zero);
     }
 
     private bool IsThrottled(int client) => _shares.ThrottledUntil(Make.Client(client)) > Now;

@@ -221,6 +221,23 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
+    public void A_read_without_an_answer_keeps_no_replica_idle()
+    {
+        for (var number = 1; number <= 30; number++)
+        {
+            Deliver(Make.Read(number, client: 1, "1"));
+            RunJobs();
+        }
+
+        Deliver(Make.Read(0, client: 1, "1")); // is dropped for its number
+        Clients.Charge(Make.Client(2), new(TimeSpan.FromSeconds(3)));
+
+        Assert.True(IsThrottled(2));
+        _time.Advance(TimeLimits.Turn);
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
     public void Background_reads_are_no_reason_to_throttle()
     {
         Deliver(Make.Read(1, client: 1, "+0"));
