@@ -115,7 +115,7 @@ public sealed record ProtocolOptions
     public int LedgerMiB { get; set; }
 
     /// <summary>
-    /// For how many seconds of agreed time a grain call with an id can be repeated without running again. The stored ids
+    /// For how many seconds a grain call with an id can be repeated without running again. The stored ids
     /// count against <see cref="MaxStateMiB"/>. A change applies to later calls. Signed calls always keep their ids for a day.
     /// </summary>
     /// <value>86,400 (a day) by default; 60 or more.</value>

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class CallIdTests
 {
-    private static readonly TimeSpan Retention = TimeSpan.FromMinutes(2);
+    private static readonly TimeSpan Retention = TimeSpan.FromMinutes(2) + (2 * new ProtocolOptions { Cluster = new(4) }.MaxTimestampSkew);
     private static readonly ClientId Client = new(2);
 
     private readonly ExecutedGrains _grains = new(
@@ -45,7 +45,7 @@ public sealed class CallIdTests
         Draw("old");
         _grains.State.Options.CallIdRetentionSeconds = 60;
         Draw("new");
-        _grains.Wait(TimeSpan.FromSeconds(90));
+        _grains.Wait(TimeSpan.FromSeconds(150));
 
         Assert.Equal("1", Draw("old"));
         Assert.Equal(1, StoredIds);

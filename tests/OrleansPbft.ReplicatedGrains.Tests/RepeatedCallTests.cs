@@ -61,7 +61,7 @@ public sealed class RepeatedCallTests
     public void Old_results_are_forgotten()
     {
         Deposit(1, "a");
-        _grains.Time += TimeSpan.FromDays(1) + TimeSpan.FromSeconds(1);
+        _grains.Time += TimeSpan.FromDays(1) + IdempotencyStore.SkewMargin + TimeSpan.FromSeconds(1);
 
         Assert.Equal(2, Deposit(1, "a"));
     }

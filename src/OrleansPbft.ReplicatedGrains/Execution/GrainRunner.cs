@@ -366,7 +366,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         if (ids.Find(key) is not { Result: var result } spent)
         {
             var room = ids.RequireRoom(context.Client, isListed: _settings.ListedClients is not null);
-            var expiry = context.Timestamp.Plus(TimeSpan.FromSeconds(options.CallIdRetentionSeconds));
+            var retention = TimeSpan.FromSeconds(options.CallIdRetentionSeconds) + IdempotencyStore.SkewMargin;
+            var expiry = context.Timestamp.Plus(retention);
             result = Dispatch(call, request, transaction);
             ids.Add(key, new(expiry, CallDigest.Of(request, method, complete), result, room));
             return result;

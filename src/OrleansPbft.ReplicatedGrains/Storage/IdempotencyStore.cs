@@ -21,6 +21,12 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     private const long MaxBytesOfSigner = 16 << 20;
     private const int RoomPerId = 1000; // beside the result
 
+    /// <summary>
+    /// Is added to the retention, because a faulty primary can stamp a call early and its repetition late. It is twice the
+    /// default <see cref="ProtocolOptions.MaxTimestampSkew"/>. Replicas need not agree on that option, so no row may depend on it.
+    /// </summary>
+    public static TimeSpan SkewMargin => TimeSpan.FromMinutes(1);
+
     public static string IdRule => $"The id of a call has 1 to {GrainCall.MaxIdChars} characters.";
 
     /// <summary>Derives the key of an id. Each client, each of its users and each signer has ids of its own.</summary>
