@@ -171,6 +171,21 @@ public sealed class EventLogTests
         Assert.Equal(position, Assert.Single(Log.All).Position);
     }
 
+    [Theory]
+    [InlineData(1000)]
+    [InlineData(20_000)]
+    public void A_page_fits_into_the_largest_result(int maxResultBytes)
+    {
+        _capacity = 1 << 20;
+        for (var i = 0; i < 500; i++)
+            Publish("a");
+
+        var page = Log.Read(key: null, after: null, maxResultBytes);
+
+        Assert.True(page.HasMore);
+        Assert.InRange(ServiceJson.Encode(page).Length, maxResultBytes / 4, maxResultBytes);
+    }
+
     private EventPosition Publish(string key, HashSet<string>? topics = null)
     {
         var position = new EventPosition(_published.Count + 1, 0, 0);

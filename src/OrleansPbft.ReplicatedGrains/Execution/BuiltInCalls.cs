@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="transaction">
 /// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
 /// </param>
-internal sealed class BuiltInCalls(GrainTransaction transaction)
+internal sealed class BuiltInCalls(GrainTransaction transaction, int maxResultBytes)
 {
     private readonly RoleCalls _roles = new(transaction);
 
@@ -222,7 +222,7 @@ internal sealed class BuiltInCalls(GrainTransaction transaction)
     private EventPage ReadEvents(GrainCall call)
     {
         var (log, key) = LogOf(Required<string>(call, 0), Argument<string?>(call, 1), isForPosition: false);
-        var page = log.Read(key, Argument<EventPosition?>(call, 2));
+        var page = log.Read(key, Argument<EventPosition?>(call, 2), maxResultBytes);
         // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
         var readable = page
             .Events.TakeWhile(published =>

@@ -387,7 +387,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private ReadOnlyMemory<byte> Dispatch(RunningCall call, GrainCall request, GrainTransaction transaction)
     {
         var revision = Values.Revision;
-        var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction) : null;
+        var builtIn = request.Grain.Length == 0 ? new BuiltInCalls(transaction, options.MaxResultDataBytes) : null;
         var result = builtIn is null
             ? transaction.Run(request)
             : builtIn.Run(request, mayWrite: call.Ordered is not null && transaction.Relay is null);

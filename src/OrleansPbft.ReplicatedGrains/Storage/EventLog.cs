@@ -48,7 +48,8 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     public const int MaxEventBytes = 16 << 10;
 
     private const int OverheadBytes = 200; // counts for each event, and so limits their number
-    private const int MaxPageBytes = 112 << 10; // fits into the default ProtocolOptions.MaxResultBytes
+    private const int MaxPageBytes = 112 << 10;
+    private const int PageOverheadBytes = 256; // the JSON around the events
     private const int MaxPageEvents = 1000;
     private const int MarkerBytes = 40; // what a marker takes besides its key
     private const int MaxSegmentBytes = 1 << 10; // each append copies the segment
@@ -200,18 +201,19 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <summary>Reads the next page of events.</summary>
     /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
-    public EventPage Read(string? key, EventPosition? after)
+    /// <param name="maxResultBytes">The limit of the page as JSON. Only a page of one event may exceed it.</param>
+    public EventPage Read(string? key, EventPosition? after, int maxResultBytes = int.MaxValue)
     {
         if (after is { } position && FindRefusal(key, position) is { } refusal)
             return refusal;
         List<GrainEventDocument> events = [];
-        var bytes = 0;
+        var room = Math.Min(MaxPageBytes, maxResultBytes - PageOverheadBytes);
         foreach (var published in AsVisible(key is null ? After(after ?? default) : After(key, after ?? default)))
         {
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
             var document = published.ToDocument();
-            bytes += document.GetMaxJsonBytes();
-            if (events is [.., var last] && (bytes > MaxPageBytes || events.Count == MaxPageEvents))
+            room -= document.GetMaxJsonBytes();
+            if (events is [.., var last] && (room < 0 || events.Count == MaxPageEvents))
                 return new(events, last.Position, HasMore: true, IsExpired: false);
             events.Add(document);
         }
