@@ -39,7 +39,7 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 internal sealed class BackupFile : IDisposable
 {
     private const string Title = "OrleansPbft backup ";
-    private const int Version = 5;
+    private const int Version = 6;
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;

@@ -41,7 +41,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 10;
+    public const int Version = 11;
 
     /// <summary>
     /// The space reserved at the end of a segment for a <see cref="RecordKinds.Mark"/> and the
