@@ -129,7 +129,8 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 /// <summary>
 /// A call with this call id was executed, but for another grain or method, or with other arguments. The new call was
 /// not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first call may have been an attempt
-/// at the same work, by another version of the program.
+/// at the same work, by another version of the program. Also thrown for a repetition whose result was not kept,
+/// because its user already had 16 MiB of stored results above 1 KiB.
 /// </summary>
 /// <param name="message">Names the id.</param>
 public sealed class PbftCallIdConflictException(string message)

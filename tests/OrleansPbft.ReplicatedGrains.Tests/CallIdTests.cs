@@ -111,6 +111,30 @@ public sealed class CallIdTests
         Assert.Null(grains.Service.CallIds.ClientNearLimit);
     }
 
+    [Fact]
+    public void The_large_results_of_a_user_are_bounded_and_each_call_still_runs_once()
+    {
+        var grains = new ExecutedGrains(typeof(TicketDispenser));
+        grains.Call(GrainCall.SetRoles($"{Client}", "web", []));
+        grains.Call(GrainCall.AllowUsers($"{Client}", new("bank", [])));
+        DrawAs("eve", "small", width: 0);
+        Assert.Single(grains.Service.Values.Keys(IdempotencyStore.Rooms)); // the total
+
+        for (var call = 0; call < 200; call++)
+            DrawAs("eve", $"{call}");
+
+        Assert.InRange(grains.Service.CallIds.Bytes, 15 << 20, 17 << 20);
+        Assert.Equal("2", DrawAs("eve", "0"));
+        Assert.Contains("was not kept", $"{grains.Submit(Client, CallAs("eve", "199", 100_000).Encode())[0]}");
+        Assert.Equal(("202", "202"), (DrawAs("eve", "a", width: 0), DrawAs("eve", "a", width: 0)));
+        Assert.Equal(("203", "203"), (DrawAs("ada", "a"), DrawAs("ada", "a")));
+
+        static GrainCall CallAs(string user, string id, int width) => CallOf(id, width) with { User = new($"{user}@bank", []) };
+
+        string DrawAs(string user, string id, int width = 100_000) =>
+            ServiceJson.Decode<string>(grains.Call(CallAs(user, id, width), Client).Data.Span).Trim();
+    }
+
     private static GrainCall CallOf(string id, int width = 0) =>
         ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Draw), width) with
         {

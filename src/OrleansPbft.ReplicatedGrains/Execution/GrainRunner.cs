@@ -369,10 +369,16 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             var retention = TimeSpan.FromSeconds(options.CallIdRetentionSeconds) + IdempotencyStore.SkewMargin;
             var expiry = context.Timestamp.Plus(retention);
             result = Dispatch(call, request, transaction);
-            ids.Add(key, new(expiry, CallDigest.Of(request, method, complete), result, room));
+            var row = new SpentId(expiry, CallDigest.Of(request, method, complete), result, room);
+            ids.Add(key, ids.LimitResult(row, context.Client, request.User?.Name));
             return result;
         }
 
+        if (spent.Digest.IsEmpty)
+            throw new PbftCallIdConflictException(
+                $"A call with the id {request.Id} has executed, but its result was not kept, because this user has too many large results. "
+                    + "Do not send it again. Read the grain instead."
+            );
         if (!CallDigest.Matches(spent.Digest.Span, request, method, complete))
             throw new PbftCallIdConflictException(
                 $"This client has given the id {request.Id} to another call, which has executed. Choose a new id only for a new call. "

@@ -18,7 +18,8 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     /// <summary>The room of a client that is neither listed nor named.</summary>
     public const long MaxBytesOfStranger = 64 << 20;
 
-    private const long MaxBytesOfSigner = 16 << 20;
+    private const long MaxBytesOfUser = 16 << 20; // or of a signer
+    private const int MaxSmallResultBytes = 1 << 10;
     private const int RoomPerId = 1000; // beside the result
 
     /// <summary>
@@ -39,13 +40,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             isSigned ? "signed/"
             : call.User is { Name: var user } ? $"{user.Length}/{user}"
             : "/";
-        var name = scope + call.Id;
-        var bytes = new byte[ClientId.Bytes + Encoding.UTF8.GetByteCount(name)];
-        new WireWriter(bytes).WriteIdentifier(owner.Value);
-        Encoding.UTF8.GetBytes(name, bytes.AsSpan(ClientId.Bytes));
-        Span<byte> hash = stackalloc byte[Digest.Bytes];
-        ContentDescriptor.Of(bytes).Digest.CopyTo(hash);
-        return KeyOf(hash[..HashBytes]);
+        return HashedKey(Prefix, owner, scope + call.Id);
     }
 
     public static string KeyOf(ReadOnlySpan<byte> hash) => Prefix + Base64Url.EncodeToString(hash);
@@ -92,11 +87,33 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     public string RequireRoomOfSigner(ClientId signer)
     {
         var room = $"{Rooms}signed/{signer}";
-        return state.Get<long>(room) < MaxBytesOfSigner
+        return state.Get<long>(room) < MaxBytesOfUser
             ? room
             : throw new OperationRejectedException(
-                $"This key's signed calls of the last 24 hours take more than {MaxBytesOfSigner} bytes. Wait until some have expired."
+                $"This key's signed calls of the last 24 hours take more than {MaxBytesOfUser} bytes. Wait until some have expired."
             );
+    }
+
+    /// <summary>Counts a user's large result in that user's room, or leaves the result out if the room is used up.</summary>
+    /// <remarks>Refusing the call instead would let a user undo a call depending on its result.</remarks>
+    public SpentId LimitResult(SpentId spent, ClientId client, string? user)
+    {
+        if (user is null || spent.Room is not null || spent.Result.Length <= MaxSmallResultBytes)
+            return spent;
+        var room = HashedKey($"{Rooms}user/", client, user);
+        return state.Get<long>(room) < MaxBytesOfUser
+            ? spent with { Room = room }
+            : new(spent.ExpiresAt, Digest: default, Result: default, Room: null);
+    }
+
+    private static string HashedKey(string prefix, ClientId owner, string name)
+    {
+        var bytes = new byte[ClientId.Bytes + Encoding.UTF8.GetByteCount(name)];
+        new WireWriter(bytes).WriteIdentifier(owner.Value);
+        Encoding.UTF8.GetBytes(name, bytes.AsSpan(ClientId.Bytes));
+        Span<byte> hash = stackalloc byte[Digest.Bytes];
+        ContentDescriptor.Of(bytes).Digest.CopyTo(hash);
+        return prefix + Base64Url.EncodeToString(hash[..HashBytes]);
     }
 
     private SpentId? FindStored(string key) => state.FindBytes(key) is { } stored ? SpentId.Read(stored) : null;

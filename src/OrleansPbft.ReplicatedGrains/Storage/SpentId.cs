@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The row of one call id. It is stored as an array, because names would double its size.</summary>
-/// <param name="Digest">The <see cref="CallDigest"/>.</param>
+/// <param name="Digest">The <see cref="CallDigest"/>; empty if the result was not kept.</param>
 /// <param name="Result">The result, as JSON.</param>
 /// <param name="Room">The key of the counter in which the row counts; null if its owner has no limit.</param>
 internal readonly record struct SpentId(
