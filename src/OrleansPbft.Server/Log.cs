@@ -86,8 +86,8 @@ internal static partial class Log
     )]
     public static partial void GrainsNotCounted(this ILogger log, string grains);
 
-    [LoggerMessage(1205, LogLevel.Warning, "A reminder is due, but the cluster does not answer: {Reason}")]
-    public static partial void RemindersLate(this ILogger log, string reason);
+    [LoggerMessage(1205, LogLevel.Warning, "The cluster does not answer a poll for scheduled work or expired call ids: {Reason}")]
+    public static partial void PollFailed(this ILogger log, string reason);
 
     [LoggerMessage(
         1206,

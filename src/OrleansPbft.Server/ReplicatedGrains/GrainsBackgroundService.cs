@@ -70,7 +70,7 @@ internal sealed class GrainsBackgroundService(
             }
             catch (PbftException failure)
             {
-                log.RemindersLate(failure.Message);
+                log.PollFailed(failure.Message);
                 await Task.Delay(Pause, time, stop);
             }
         }
