@@ -47,7 +47,7 @@ public sealed class WireFormatVectorTests : IDisposable
             [TagType.Signature, TagType.BatchSignature, TagType.Mac, TagType.SignatureAndMacs],
             frames.Select(frame => frame.TagType).Distinct().Order()
         );
-        Assert.Equal(13, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
+        Assert.Equal(12, Blocks("vector").Count(vector => vector.ContainsKey("rejected as")));
     }
 
     [Fact]
