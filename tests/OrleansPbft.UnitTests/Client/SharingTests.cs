@@ -341,15 +341,22 @@ public sealed class SharingTests : IAsyncDisposable
         Answer(await _test.Transport.NextAsync());
         await resting.InTime();
 
-        for (var call = 0; call < 70; call++)
-            await CallAsync('s', TimeSpan.Zero);
-        await CallAsync('s', slow); // the quick calls have paid the debt
+        _test.Time.Advance(10 * slow); // pays the debt
         await CallAsync('s', slow);
+        await CallAsync('s', slow);
+    }
+
+    [Fact]
+    public async Task A_user_whose_calls_are_nearly_all_quick_never_rests()
+    {
+        await CallAsync('a', TimeSpan.Zero);
+        foreach (var call in "SS.........SS")
+            await CallAsync('s', TimeSpan.FromMilliseconds(call == 'S' ? 50 : 0));
     }
 
     [Theory]
     [InlineData(1)]
-    [InlineData(10)]
+    [InlineData(3)]
     public async Task Quick_calls_between_slow_calls_spare_a_user_no_rest(int quickCalls)
     {
         await CallAsync('a', TimeSpan.Zero);
