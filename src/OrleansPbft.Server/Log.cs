@@ -86,7 +86,11 @@ internal static partial class Log
     )]
     public static partial void GrainsNotCounted(this ILogger log, string grains);
 
-    [LoggerMessage(1205, LogLevel.Warning, "The cluster does not answer a poll for scheduled work or expired call ids: {Reason}")]
+    [LoggerMessage(
+        1205,
+        LogLevel.Warning,
+        "The cluster does not answer a poll for scheduled work or expired call ids: {Reason}"
+    )]
     public static partial void PollFailed(this ILogger log, string reason);
 
     [LoggerMessage(

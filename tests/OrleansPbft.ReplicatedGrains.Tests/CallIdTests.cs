@@ -6,7 +6,8 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class CallIdTests
 {
-    private static readonly TimeSpan Retention = TimeSpan.FromMinutes(2) + (2 * new ProtocolOptions { Cluster = new(4) }.MaxTimestampSkew);
+    private static readonly TimeSpan Retention =
+        TimeSpan.FromMinutes(2) + (2 * new ProtocolOptions { Cluster = new(4) }.MaxTimestampSkew);
     private static readonly ClientId Client = new(2);
 
     private readonly ExecutedGrains _grains = new(
@@ -129,7 +130,11 @@ public sealed class CallIdTests
         Assert.Equal(("202", "202"), (DrawAs("eve", "a", width: 0), DrawAs("eve", "a", width: 0)));
         Assert.Equal(("203", "203"), (DrawAs("ada", "a"), DrawAs("ada", "a")));
 
-        static GrainCall CallAs(string user, string id, int width) => CallOf(id, width) with { User = new($"{user}@bank", []) };
+        static GrainCall CallAs(string user, string id, int width) =>
+            CallOf(id, width) with
+            {
+                User = new($"{user}@bank", []),
+            };
 
         string DrawAs(string user, string id, int width = 100_000) =>
             ServiceJson.Decode<string>(grains.Call(CallAs(user, id, width), Client).Data.Span).Trim();

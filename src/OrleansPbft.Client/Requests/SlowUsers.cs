@@ -38,14 +38,14 @@ internal sealed class SlowUsers
     /// of another.
     /// </summary>
     public Instant NextTurnOf(int user) =>
-        Instant.Min(
-            OthersActiveUntil(user),
-            IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil
-        );
+        Instant.Min(OthersActiveUntil(user), IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil);
 
     /// <summary>Nobody is isolated unless other users are active.</summary>
     public bool IsIsolated(int user, Instant now) =>
-        _suspects.TryGetValue(user, out var suspect) && suspect.IsIsolated && now < suspect.PaidAt && now < OthersActiveUntil(user);
+        _suspects.TryGetValue(user, out var suspect)
+        && suspect.IsIsolated
+        && now < suspect.PaidAt
+        && now < OthersActiveUntil(user);
 
     public void OnCalled(QueuedCall call)
     {
@@ -72,7 +72,8 @@ internal sealed class SlowUsers
         if (last != _isolatedCall)
             _usualLatency = TimeSpans.Min(latency, usual + ((latency - usual) / Smoothing));
 
-        var hasWaitedForIsolated = last != _isolatedCall && (IsIsolatedCallUnderWay || last.TakenAt < _isolatedDelayEnded);
+        var hasWaitedForIsolated =
+            last != _isolatedCall && (IsIsolatedCallUnderWay || last.TakenAt < _isolatedDelayEnded);
         if (!isSlow && !(isCut && latency >= TimeLimits.LongCall))
             Credit(ran, now);
         else if (last.User != QueuedCall.NoUser && (isCut || hasFailed || !hasWaitedForIsolated))

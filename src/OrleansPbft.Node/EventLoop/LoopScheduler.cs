@@ -41,7 +41,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
     /// <summary>A longer step keeps the messages of a busy client waiting for so long that it could seem light.</summary>
-    private static readonly TimeSpan MaxUnnoticedStep = TimeLimits.ThinkTime / 2;
+    private static readonly TimeSpan MaxUnnoticedStep = TimeLimits.ThinkTime / 4;
 
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();

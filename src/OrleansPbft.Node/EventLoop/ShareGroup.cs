@@ -6,7 +6,8 @@ namespace OrleansPbft.Node;
 internal abstract class Shareholder
 {
     /// <summary>All work beside other busy members. Its times are those of the group's virtual clock.</summary>
-    public TimeShare Work { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
+    public TimeShare Work { get; } =
+        new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle, maxLag: TimeLimits.ClientActivity);
 
     public TimeShare LongCalls { get; } = new(TimeLimits.LongCallBurst, TimeLimits.ClientThrottle);
 
@@ -108,7 +109,8 @@ internal sealed class ShareGroup : Shareholder
         return Instant.Min(PaidAt(member), time.Now.Plus(recheck));
     }
 
-    public bool IsInDebt(Shareholder member, Instant now) => PaidAt(member) > now || member.LongCalls.ThrottledUntil > now;
+    public bool IsInDebt(Shareholder member, Instant now) =>
+        PaidAt(member) > now || member.LongCalls.ThrottledUntil > now;
 
     public bool Tracks(Shareholder member) => _busy.Contains(member) || _callers.Contains(member);
 

@@ -15,7 +15,11 @@ namespace OrleansPbft.Node;
 /// The longest wait that one charge usually causes. The limit is needed because a pause of the whole process is
 /// measured as part of some party's work.
 /// </param>
-internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
+/// <param name="maxLag">
+/// How far a party may fall behind and still catch up, as after the long turns of others. A party that is further behind
+/// was idle, and has only its burst.
+/// </param>
+internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait, TimeSpan maxLag = default)
 {
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
     public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);
@@ -25,7 +29,8 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     /// <param name="surcharge">An additional cost that the work causes later, or on other machines.</param>
     public void Charge(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge = default)
     {
-        var paidUntil = Instant.Max(ThrottledUntil, now.Plus(-cost - (burst / fraction)));
+        var ofIdleParty = now.Plus(-cost - (burst / fraction));
+        var paidUntil = ThrottledUntil.Plus(maxLag) < ofIdleParty ? ofIdleParty : ThrottledUntil;
         // The wait may be as long as the work, so that the party gets at most half of the time. A measurement that is
         // longer than any job probably includes a pause.
         var wait = cost <= TimeLimits.LongestJob ? TimeSpans.Max(maxWait, cost) : maxWait;

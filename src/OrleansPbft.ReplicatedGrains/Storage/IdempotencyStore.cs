@@ -102,7 +102,10 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             return spent;
         var room = HashedKey($"{Rooms}user/", client, user);
         return state.Get<long>(room) < MaxBytesOfUser
-            ? spent with { Room = room }
+            ? spent with
+            {
+                Room = room,
+            }
             : new(spent.ExpiresAt, Digest: default, Result: default, Room: null);
     }
 

@@ -19,7 +19,11 @@ public sealed class ClientShareProperties
     [InlineData(6, 100, 40)] // more than a group tracks
     [InlineData(40, 9, 0)]
     public void Neither_decoys_nor_small_turns_get_an_organisation_more_time(int keys, int work, int decoys) =>
-        Assert.InRange(ShareOf(Honest, [.. Enumerable.Repeat(new Key(work), keys), .. Enumerable.Repeat(Decoy, decoys)]), 0.45, 0.65);
+        Assert.InRange(
+            ShareOf(Honest, [.. Enumerable.Repeat(new Key(work), keys), .. Enumerable.Repeat(Decoy, decoys)]),
+            0.45,
+            0.65
+        );
 
     [Fact]
     public void The_keys_of_an_organisation_share_its_half() =>
