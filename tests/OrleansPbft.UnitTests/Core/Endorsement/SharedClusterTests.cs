@@ -57,9 +57,16 @@ public sealed class SharedClusterTests : DraftTestBase
         cluster.Pass(TimeSpan.FromSeconds(8));
         Array.ForEach(latencies, static list => list.Clear());
         cluster.Pass(TimeSpan.FromSeconds(Seconds));
-        return Array.ConvertAll(latencies, static list =>
-            ((double)list.Count / Seconds, list.Order().ElementAt(list.Count / 2))
-        );
+        // A count of the requests would be too coarse for long turns.
+        return
+        [
+            .. latencies.Zip(loads, static (list, load) =>
+                (
+                    1000 / (list.Average(static took => took.TotalMilliseconds) + load.Pause),
+                    list.Order().ElementAt(list.Count / 2)
+                )
+            ),
+        ];
 
         void Call(int client)
         {
