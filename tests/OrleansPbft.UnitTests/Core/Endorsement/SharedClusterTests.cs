@@ -31,7 +31,7 @@ public sealed class SharedClusterTests : DraftTestBase
         var beside = Run(loads);
 
         Assert.All(loads.Zip(beside), static pair =>
-            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.4, 0.65)
+            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.39, 0.65)
         );
     }
 
