@@ -110,6 +110,20 @@ public sealed class CallCostTests
     }
 
     [Fact]
+    public void The_rows_of_a_grain_s_features_are_prefetched()
+    {
+        var replica = new CostedReplica(hasLedger: false, typeof(FullAccount), typeof(CostedBranch));
+        var payments = ForKeys(ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100), 0, 2 * Calls);
+        replica.Write(payments);
+        replica.Restart();
+        replica.Write(payments[..Calls]); // loads the rows that all calls share
+
+        replica.Prefetch(payments[Calls..]);
+
+        Assert.InRange(replica.Measure(Calls, () => replica.Write(payments[Calls..])).RowsRead, 0, 0.9);
+    }
+
+    [Fact]
     public void A_payment_reads_its_account_and_nothing_for_its_new_line_of_history() =>
         Require(
             ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100),

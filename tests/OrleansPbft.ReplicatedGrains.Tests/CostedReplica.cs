@@ -52,6 +52,19 @@ internal sealed class CostedReplica
         Assert.True(_state.Store.Save(stored) && _state.Restore(stored));
     }
 
+    /// <summary>Loads the rows that the service predicts for some calls.</summary>
+    public void Prefetch(ReadOnlyMemory<byte>[] operations)
+    {
+        var service = (IPrefetchedService)_state.Services[0];
+        foreach (
+            var keys in service.PredictKeys(
+                operations.Select(static bytes => (default(ClientId), bytes)),
+                _state.Caches[0]
+            )
+        )
+            _state.Caches[0].LoadAll([.. keys], _state.Checkpoint, _state.Checkpoint.Rows);
+    }
+
     public CallCounts Measure(int calls, Action run)
     {
         _storage.Reads = 0;

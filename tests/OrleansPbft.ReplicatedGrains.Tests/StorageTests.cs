@@ -63,18 +63,12 @@ public sealed class StorageTests : IDisposable
         var operation = call.Encode();
         Execute(call);
 
-        var predicted = service.PredictKey(operation);
-
-        Assert.NotNull(_state.Services[0].State.Get(predicted));
+        Assert.NotNull(_state.Services[0].State.Get(Assert.Single(Predict(operation))));
         for (var length = 0; length < operation.Length; length++)
-            Assert.Contains(
-                service.PredictKey(operation.AsSpan(0, length)),
-                (byte[][])
-                    [
-                        [],
-                        predicted,
-                    ]
-            );
+            Assert.Empty(Predict(operation.AsMemory(0, length)));
+
+        IEnumerable<byte[]> Predict(ReadOnlyMemory<byte> bytes) =>
+            service.PredictKeys([(default, bytes)], _state.Caches[0]).SelectMany(static keys => keys);
     }
 
     [Fact]

@@ -27,6 +27,12 @@ internal sealed record BatchOutcome(
     public int EncodedBytes =>
         Digest.Bytes + sizeof(byte) + BatchEncoding.ListBytes(Outcomes) + BatchEncoding.ListBytes(Endorsements);
 
+    /// <summary>The rows that the calls have written, in order. Only for an outcome that is proven.</summary>
+    public IEnumerable<RowWrite> Writes =>
+        Outcomes
+            .Where(static outcome => !outcome.IsEmpty)
+            .SelectMany(static outcome => CallOutcome.Read(outcome).Writes);
+
     /// <summary>Extends a hash chain by each outcome in turn, and returns the last digest.</summary>
     public static Digest ChainOf(Digest start, IEnumerable<ReadOnlyMemory<byte>> outcomes) =>
         outcomes.Aggregate(start, static (chain, outcome) => Endorsement.Extend(chain, outcome.Span));

@@ -4,13 +4,19 @@ namespace OrleansPbft.Core;
 
 /// <summary>One row that a call has written.</summary>
 /// <param name="Delta">The <see cref="ValueDelta"/>; empty if the row is removed.</param>
-internal readonly record struct RowWrite(ReadOnlyMemory<byte> Key, long Version, ReadOnlyMemory<byte> Delta);
+/// <param name="IsNew">True if the key had no row, which spares the other replicas a look-up.</param>
+internal readonly record struct RowWrite(
+    ReadOnlyMemory<byte> Key,
+    long Version,
+    ReadOnlyMemory<byte> Delta,
+    bool IsNew
+);
 
 /// <summary>The outcome of a call: everything that a replica needs to execute the call without running its code.</summary>
 /// <remarks>
 /// <para>Encoded with <see cref="Varint"/>: status ‖ result ‖ table's header ‖ notes ‖ row*. A row is: how many bytes
-/// its key shares with the previous key ‖ the rest of the key ‖ version ‖ delta. The keys are in ascending order. A
-/// call that the trial has skipped has an empty encoding.</para>
+/// its key shares with the previous key, doubled, plus 1 for a new row ‖ the rest of the key ‖ version ‖ delta. The keys
+/// are in ascending order. A call that the trial has skipped has an empty encoding.</para>
 /// <para>The source of all deltas is the old values of the written rows, one after the other. So bytes that move from
 /// one row to another, as between the parts of a large value, are not sent again.</para>
 /// <para>The call's cost is left out, because replicas with equal results and rows may count steps differently.</para>
@@ -39,11 +45,12 @@ internal readonly record struct CallOutcome(
         byte[] key = [];
         while (reader.Remaining > 0 && outcome.Writes.Count < maxRows)
         {
-            var shared = reader.ReadVarint();
+            var prefix = reader.ReadVarint();
+            var shared = prefix >> 1;
             if (shared < 0 || shared > Math.Min(MaxSharedKeyBytes, key.Length))
                 throw new FormatException("An outcome has a malformed key.");
             key = [.. key.AsSpan(0, (int)shared), .. reader.ReadPrefixed().Span];
-            outcome.Writes.Add(new(key, reader.ReadVarint(), reader.ReadPrefixed()));
+            outcome.Writes.Add(new(key, reader.ReadVarint(), reader.ReadPrefixed(), IsNew: (prefix & 1) == 1));
         }
 
         return outcome;
@@ -54,13 +61,16 @@ internal readonly record struct CallOutcome(
     {
         var changes = new RowChange[Writes.Count];
         for (var i = 0; i < changes.Length; i++)
-            changes[i] = new(table.Find(Writes[i].Key.Span, lease: null), After: default);
+        {
+            var key = Writes[i].Key.Span;
+            changes[i] = new(Writes[i].IsNew ? Row.Removal(key) : table.Find(key, lease: null), After: default);
+        }
 
         using var source = new DeltaSource(changes);
         var value = new ArrayBufferWriter<byte>();
         for (var i = 0; i < changes.Length; i++)
         {
-            var (key, version, delta) = Writes[i];
+            var (key, version, delta, _) = Writes[i];
             if (delta.IsEmpty)
             {
                 changes[i] = changes[i] with { After = Row.Removal(key.Span) };
@@ -105,7 +115,7 @@ internal readonly record struct CallOutcome(
                 if (!row.IsRemoval)
                     deltas.Write(_delta, row.Value.Span, source.Places[i]);
                 var shared = Math.Min(MaxSharedKeyBytes, previousKey.CommonPrefixLength(row.KeySpan));
-                _outcome.WriteVarint(shared);
+                _outcome.WriteVarint((shared << 1) | (changes[i].Before.IsRemoval ? 1 : 0));
                 _outcome.WritePrefixed(row.KeySpan[shared..]);
                 _outcome.WriteVarint(row.Version);
                 _outcome.WritePrefixed(_delta.WrittenSpan);

@@ -156,7 +156,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 
     /// <summary>
     /// Has all peers asked at once if a trial is unfinished, or if the last chosen replica brings no verdict. Otherwise the chosen
-    /// peers get as long again as our own trial took.
+    /// peers get three times as long as our own trial took, because they may be busy with a checkpoint.
     /// </summary>
     private void ScheduleAskingAll(Draft draft, Endorsement endorsement)
     {
@@ -166,7 +166,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         if (endorsement.After(calls) is null || Awaited.Count == 0)
             _askAllAt = Now;
         else if (endorsement.Sender == Self)
-            _askAllAt = Instant.Min(_askAllAt, Now.Plus(TimeSpans.Max(waited, Timeout / 64)));
+            _askAllAt = Instant.Min(_askAllAt, Now.Plus(TimeSpans.Max(3 * waited, Timeout / 16)));
     }
 
     /// <summary>Sets how long a failure that is avoidable waits for further endorsements.</summary>

@@ -48,25 +48,9 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         }
     }
 
-    private static IEnumerable<(int Service, byte[] Key)> PredictKeys(
-        Batch batch,
-        IReadOnlyList<IReplicatedService> services
-    )
-    {
-        foreach (var operation in batch.Requests.SelectMany(static request => request.Operations).Take(MaxOperations))
-        {
-            if (
-                (services.Count == 1 ? 0 : ServiceAddress.Find(operation.Span, services.Count)) is { } index
-                && services[index] is IPrefetchedService service
-                && service.PredictKey(ServiceAddress.Remove(operation, services.Count).Span)
-                    is { Length: > 0 and <= Row.MaxKeyBytes } key
-            )
-                yield return (index, key);
-        }
-    }
-
     private static PrefetchResult Load(
-        IEnumerable<(int Service, byte[] Key)> predicted,
+        Batch batch,
+        IReadOnlyList<IReplicatedService> services,
         ImmutableArray<RowCache> caches,
         StateSnapshot checkpoint,
         IRowReader rows
@@ -74,8 +58,28 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
     {
         try
         {
-            foreach (var service in predicted.GroupBy(entry => caches[entry.Service], static entry => entry.Key))
-                Load(service.Key, service, checkpoint, rows);
+            var byService = batch
+                .Requests.SelectMany(
+                    static request => request.Operations,
+                    static (request, bytes) => (request.Id.Client, Bytes: bytes)
+                )
+                .Take(MaxOperations)
+                .GroupBy(operation =>
+                    services.Count == 1 ? 0 : ServiceAddress.Find(operation.Bytes.Span, services.Count)
+                );
+            foreach (var addressed in byService)
+            {
+                if (addressed.Key is not { } index || services[index] is not IPrefetchedService service)
+                    continue;
+                var operations = addressed.Select(operation =>
+                    (operation.Client, ServiceAddress.Remove(operation.Bytes, services.Count))
+                );
+                var rounds =
+                    service is IEndorsedService && batch.Outcome is { } outcome
+                        ? [ReplacedKeys(outcome)]
+                        : service.PredictKeys(operations, caches[index]);
+                Load(caches[index], rounds, checkpoint, rows);
+            }
         }
         catch (DamagedStateException)
         {
@@ -85,20 +89,32 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         return default;
     }
 
-    private static void Load(RowCache cache, IEnumerable<byte[]> keys, StateSnapshot checkpoint, IRowReader rows)
+    private static void Load(
+        RowCache cache,
+        IEnumerable<IEnumerable<byte[]>> rounds,
+        StateSnapshot checkpoint,
+        IRowReader rows
+    )
     {
-        // Neighbouring keys share the storage's blocks of filters and indexes.
-        var missing = keys.Where(key => cache.Find(key) is null).ToArray();
-        Array.Sort(missing, static (left, right) => left.SequenceCompareTo(right));
-
         // All jobs together fill about half of a cache, so they do not evict each other's rows.
         var room = cache.MaxBytes / (2 * MaxJobs);
-        foreach (var chunk in missing.Chunk(KeysPerRead))
+        foreach (var keys in rounds)
         {
-            if ((room -= cache.LoadAll(chunk, checkpoint, rows)) < 0)
-                return;
+            // Neighbouring keys share the storage's blocks of filters and indexes.
+            var missing = keys.Where(key => key.Length is > 0 and <= Row.MaxKeyBytes && cache.Find(key) is null)
+                .ToArray();
+            Array.Sort(missing, static (left, right) => left.SequenceCompareTo(right));
+            foreach (var chunk in missing.Chunk(KeysPerRead))
+            {
+                if ((room -= cache.LoadAll(chunk, checkpoint, rows)) < 0)
+                    return;
+            }
         }
     }
+
+    /// <summary>A replica that has not tried the calls reads only these rows.</summary>
+    private static IEnumerable<byte[]> ReplacedKeys(BatchOutcome outcome) =>
+        outcome.Writes.Where(static write => !write.IsNew).Select(static write => write.Key.ToArray());
 
     private Batch? FindBatch(SequenceNumber sequence) =>
         Replica.RunningJob is Trial trial && trial.Sequence == sequence
@@ -125,7 +141,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         var checkpoint = state.Checkpoint;
         var caches = state.Caches;
         var services = state.Services;
-        return Context.StartJob(checkpoint, rows => Load(PredictKeys(batch, services), caches, checkpoint, rows));
+        return Context.StartJob(checkpoint, rows => Load(batch, services, caches, checkpoint, rows));
     }
 }
 

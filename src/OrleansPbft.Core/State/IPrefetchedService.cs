@@ -1,12 +1,16 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A service whose operations name a row that they will read, for the <see cref="Prefetcher"/>.</summary>
+/// <summary>A service whose operations name the rows that they will read, for the <see cref="Prefetcher"/>.</summary>
 internal interface IPrefetchedService
 {
-    /// <summary>Returns the key that an operation will probably read first; empty if that key is unknown.</summary>
+    /// <summary>Predicts the keys that some operations will read.</summary>
+    /// <returns>Rounds of keys. Each round is loaded into the cache before the next is asked for.</returns>
     /// <remarks>
-    /// The method runs on any thread, so it must use no state of the service. The operation may be malformed, and the
+    /// The method runs on any thread, so it must use no state of the service. An operation may be malformed, and the
     /// method must not throw. A wrong key only wastes a look-up.
     /// </remarks>
-    byte[] PredictKey(ReadOnlySpan<byte> operation);
+    IEnumerable<IEnumerable<byte[]>> PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
+        RowCache cache
+    );
 }

@@ -74,32 +74,44 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
 
     /// <summary>
     /// Cuts a range into parts of about equal weight. A range's hash is the sum of its rows' hashes
-    /// (<see cref="LtHash"/>). So the first part needs no hashing: its hash is the range's hash minus the hashes of the
+    /// (<see cref="LtHash"/>). So the last part is not even read: its hash is the range's hash minus the hashes of the
     /// other parts.
     /// </summary>
-    private List<StateRange> Split(StateRange range)
+    private IEnumerable<StateRange> Split(StateRange range)
     {
-        var all = range.TryRead(rows) ?? throw new DamagedStateException($"It is in the {range}.");
         var share = range.Weight / ((range.Weight / limit) + 1);
-        var rest = new LtHash(range.Hash!.Encoded);
-        List<StateRange> parts = [];
-        for (var (end, to) = (all.Count, range.Keys.To); end > 0; to = parts[^1].Keys.From)
+        using var scan = rows.Scan(range.Table, range.Keys).GetEnumerator();
+        var next = ReadRow();
+        var rest = range;
+        while (rest.Weight > limit && rest.Count > 1)
         {
-            var (start, size) = (end, 0L);
-            do size += all[--start].Size;
-            while (start > 0 && size + all[start - 1].Size / 2 + ((end - start) * (long)StateRange.RowWeight) <= share);
+            var hash = new LtHash();
+            var (count, size) = (0L, 0L);
+            Row last;
+            do
+            {
+                last = next;
+                hash.Add(range.Table, last.Encoded);
+                count++;
+                size += last.Size;
+                next = ReadRow();
+            } while (count + 1 < rest.Count && StateRange.WeightOf(count, size) + (next.Size / 2) <= share);
 
-            var hash = start == 0 ? rest : new();
-            for (var i = start; start > 0 && i < end; i++)
-                hash.Add(range.Table, all[i].Encoded);
-            if (start > 0)
-                rest.Remove(hash);
-            var from = start == 0 ? range.Keys.From : Between(all[start - 1], all[start]);
-            parts.Add(StateRange.Of(range.Table, new(from, to), end - start, size, hash));
-            end = start;
+            var border = Between(last, next);
+            yield return StateRange.Of(range.Table, new(rest.Keys.From, border), count, size, hash);
+            var remaining = new LtHash(rest.Hash!.Encoded);
+            remaining.Remove(hash);
+            rest = StateRange.Of(
+                range.Table,
+                new(border, range.Keys.To),
+                rest.Count - count,
+                rest.Size - size,
+                remaining
+            );
         }
 
-        parts.Reverse();
-        return parts;
+        yield return rest;
+
+        Row ReadRow() => scan.MoveNext() ? scan.Current : throw new DamagedStateException($"It is in the {range}.");
     }
 }

@@ -82,10 +82,10 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             _checkpoint = next;
             foreach (var (before, after) in changes)
             {
-                // A row that was appended without a look-up (see KeyUpperBounds) stays out. Otherwise a growing log, which is
-                // hardly ever read, would displace the rows that are in use.
-                var isInUse = Remove(after) || !before.IsRemoval;
-                if (isInUse && !after.IsRemoval)
+                // A new row stays out. Otherwise growing logs and call ids, which are hardly ever read again, would displace
+                // the rows that are in use.
+                Remove(after);
+                if (!before.IsRemoval && !after.IsRemoval)
                     Add(after);
             }
         }

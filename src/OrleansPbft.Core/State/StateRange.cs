@@ -26,7 +26,9 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     /// <summary>
     /// The cost of reading and hashing the range, in bytes. It decides whether the range is split or merged.
     /// </summary>
-    public long Weight => Size + (Count * RowWeight);
+    public long Weight => WeightOf(Count, Size);
+
+    public static long WeightOf(long count, long size) => size + (count * RowWeight);
 
     public static StateRange Of(byte table, KeyRange keys, long count, long size, LtHash hash) =>
         new(table, keys, count, size, hash.Checksum) { Hash = hash };

@@ -179,13 +179,10 @@ internal sealed class ReplicatedGrainService(
 
     bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 
-    /// <summary>
-    /// Returns the key of the called grain's record: <c>Account/alice</c> for <c>Account/alice.Deposit</c>.
-    /// </summary>
-    byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation) =>
-        GrainCall.NameIn(operation) is { } name && name.LastIndexOf('.') is > 0 and var length
-            ? Encoding.UTF8.GetBytes(name, 0, length)
-            : [];
+    IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
+        RowCache cache
+    ) => new RowPredictor(classes, cache).Predict(operations);
 
     string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
 

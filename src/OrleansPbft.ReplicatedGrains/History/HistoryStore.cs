@@ -38,6 +38,17 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     /// <summary>True for the key of an entry of any history.</summary>
     public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal) && !key.EndsWith('/');
 
+    /// <summary>Predicts the header and the next entry.</summary>
+    public static PredictedRow Predict(GrainPath grain)
+    {
+        var key = Prefix + grain.Prefix;
+        return new(key, stored =>
+        {
+            var header = StoredRecords.Decode<HistoryHeader>(stored);
+            return EntriesOf(key, header) + Ordered(header.Last + 1);
+        });
+    }
+
     /// <param name="existed">True if the subject existed before the call.</param>
     /// <returns>True if the sweeper has new work.</returns>
     public bool Append(StoredEntry call, int period = 0, int days = 0, bool existed = false)
@@ -64,7 +75,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         var header = Header;
         if (header.First > header.Last)
             return false;
-        state.DeletePrefix(EntriesOf(header));
+        state.DeletePrefix(EntriesOf(_header, header));
         state.Put(_header, Reschedule(header with { Erased = header.Last }));
         return true;
     }
@@ -102,7 +113,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         List<HistoryEntry> entries = [];
         var bytes = 0;
         var rows = state.RangeBytes(
-            EntriesOf(header),
+            EntriesOf(_header, header),
             Ordered(low),
             Ordered(high + 1),
             isDescending: !query.OldestFirst
@@ -210,10 +221,10 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         return stored.Value;
     }
 
-    private string EntriesOf(HistoryHeader header) =>
-        string.Create(CultureInfo.InvariantCulture, $"{_header}{header.Erased}/");
+    private static string EntriesOf(string headerKey, HistoryHeader header) =>
+        string.Create(CultureInfo.InvariantCulture, $"{headerKey}{header.Erased}/");
 
-    private string KeyOf(HistoryHeader header, long number) => EntriesOf(header) + Ordered(number);
+    private string KeyOf(HistoryHeader header, long number) => EntriesOf(_header, header) + Ordered(number);
 
     /// <summary>Writes a number so that it sorts as text, after a letter for its length: a9, b10.</summary>
     private static string Ordered(long number)

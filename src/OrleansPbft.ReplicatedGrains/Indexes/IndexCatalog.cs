@@ -43,6 +43,9 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     public IndexStore? Open(ServiceState state, GrainIndex index) =>
         Read(state).Prefixes.TryGetValue(index, out var prefix) ? new(state, index, prefix) : null;
 
+    /// <summary>The prefix that an index had when it was last opened; null for none. No result may depend on this.</summary>
+    public string? PredictPrefix(GrainIndex index) => _last.Prefixes.GetValueOrDefault(index);
+
     /// <summary>Opens the index of a fill; null if an upgrade has removed or changed that index.</summary>
     public IndexStore? Open(ServiceState state, IndexFill fill) =>
         Read(state).Prefixes.FirstOrDefault(entry => entry.Value == fill.Prefix).Key is { } index

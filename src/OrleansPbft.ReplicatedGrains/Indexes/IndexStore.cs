@@ -63,6 +63,10 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
             select $"the index {index.Name} lists it under another value than its getter now gives. Raise the Version in its [Indexed], so that the index is filled again."
         ).FirstOrDefault();
 
+    /// <summary>Predicts the two rows that a grain has now.</summary>
+    public static PredictedRow Predict(string rows, string key) =>
+        new(rows + ByKey + key, term => rows + ByTerm + StoredRecords.Decode<string>(term) + key);
+
     public void Save(IndexStatus status) => state.Put(prefix + StatusKey, status);
 
     /// <summary>Returns the term of a grain, or <see cref="Failed"/>; null if the grain is not listed.</summary>

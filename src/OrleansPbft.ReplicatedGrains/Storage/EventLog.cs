@@ -69,6 +69,12 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <summary>The names of the logs that have ever had an event.</summary>
     public static IEnumerable<string> PublishersIn(ServiceState state) => state.Keys(HeaderPrefix);
 
+    /// <summary>Predicts a log's header, which leads to the prefix of its current markers.</summary>
+    public static PredictedRow PredictMarkers(string name) =>
+        new(HeaderPrefix + name, header =>
+            MarkerKeyOf(name, StoredRecords.Decode<Header?>(header)?.Generation ?? 0, key: "")
+        );
+
     /// <summary>
     /// Returns the topics for which a reader waits, if it wants new events of one grain or stream key, or of all keys
     /// if the key is null. A topic is a name that <see cref="Append"/> reports in order to wake such readers.
@@ -284,7 +290,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         var previous = MarkerOf(header, published.Key);
         published = published with { Previous = previous.Position, Number = previous.Number + 1 };
         var stored = EncodeLimited(published); // before any write, because a grain may catch the refusal
-        var marker = MarkerKeyOf(header.Generation, published.Key);
+        var marker = MarkerKeyOf(log, header.Generation, published.Key);
         state.Put(marker, new Marker(published.Position, published.Number));
         if (previous.Position <= header.GenerationStart)
             header.GenerationBytes += Encoding.UTF8.GetByteCount(marker) + MarkerBytes;
@@ -308,7 +314,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
 
     private void BeginGeneration(Header header)
     {
-        state.DeletePrefix(MarkerKeyOf(header.Generation - 1, key: ""));
+        state.DeletePrefix(MarkerKeyOf(log, header.Generation - 1, key: ""));
         header.Generation++;
         header.GenerationBytes = 0;
         header.Forgotten = header.GenerationStart;
@@ -336,12 +342,12 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         );
 
     private Marker MarkerOf(Header header, string key) =>
-        state.Get<Marker>(MarkerKeyOf(header.Generation, key))
-        ?? (header.Generation > 0 ? state.Get<Marker>(MarkerKeyOf(header.Generation - 1, key)) : null)
+        state.Get<Marker>(MarkerKeyOf(log, header.Generation, key))
+        ?? (header.Generation > 0 ? state.Get<Marker>(MarkerKeyOf(log, header.Generation - 1, key)) : null)
         ?? new(header.Forgotten, Number: 0);
 
-    private string MarkerKeyOf(long generation, string key) =>
-        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{log}/{generation}/{key}");
+    private static string MarkerKeyOf(string name, long generation, string key) =>
+        string.Create(CultureInfo.InvariantCulture, $"{MarkerPrefix}{name}/{generation}/{key}");
 
     private string IndexOf(string key) => IndexPrefix + new GrainPath(log, key).Prefix;
 

@@ -79,7 +79,12 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
 
     void ICountedService.BeginRequest() => _store.BytesVisited = _store.RowsScanned = 0;
 
-    byte[] IPrefetchedService.PredictKey(ReadOnlySpan<byte> operation)
+    IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
+        RowCache cache
+    ) => [operations.Select(static operation => PredictKey(operation.Bytes.Span))];
+
+    private static byte[] PredictKey(ReadOnlySpan<byte> operation)
     {
         var reader = new OperationReader(operation);
         return

@@ -29,12 +29,6 @@ internal static class OutgoingWork
     public static JsonObject[]? FindLost(IEnumerable<(SequenceNumber Sequence, Batch Batch)>? leftOut) =>
         leftOut?.SelectMany(static slot => FindRequests(slot.Sequence, slot.Batch)).DistinctBy(IdOf).ToArray();
 
-    /// <summary>Gets the rows that the grain calls of a batch write.</summary>
-    public static IEnumerable<RowWrite> WritesOf(Batch batch) =>
-        (batch.Outcome?.Outcomes ?? [])
-            .Where(static outcome => !outcome.IsEmpty)
-            .SelectMany(static outcome => CallOutcome.Read(outcome).Writes);
-
     /// <summary>Writes a line of JSON for each request and each piece of overdue work.</summary>
     /// <param name="grains">The recovered table of the grains.</param>
     /// <param name="lost">The result of <see cref="FindLost"/>; null if the recovery has lost no call.</param>
@@ -91,7 +85,7 @@ internal static class OutgoingWork
 
     private static IEnumerable<JsonObject> FindRequests(SequenceNumber sequence, Batch batch)
     {
-        foreach (var write in WritesOf(batch))
+        foreach (var write in batch.Outcome?.Writes ?? [])
         {
             var key = Encoding.UTF8.GetString(write.Key.Span);
             if (!key.StartsWith(Requests, StringComparison.Ordinal))

@@ -20,7 +20,7 @@ internal static class RevivedKeys
     /// <returns>Null if <paramref name="leftOut"/> is null.</returns>
     public static string[]? FindChanged(IEnumerable<(SequenceNumber Sequence, Batch Batch)>? leftOut) =>
         leftOut
-            ?.SelectMany(static slot => OutgoingWork.WritesOf(slot.Batch))
+            ?.SelectMany(static slot => slot.Batch.Outcome?.Writes ?? [])
             .Select(static write => Encoding.UTF8.GetString(write.Key.Span))
             .Where(static key => key.StartsWith(Named, StringComparison.Ordinal))
             .Select(static key => key[Named.Length..])

@@ -185,7 +185,10 @@ internal sealed class RocksDatabase : IDisposable
 
     private void Write(IReadOnlyList<WriteBatch> batches, bool compacts)
     {
-        var (native, buffer) = (rocksdb_writebatch_create(), new ArrayBufferWriter<byte>());
+        // A batch that grows is copied again and again, each time into memory that the kernel must first clear.
+        var bytes = batches.Sum(static batch => batch.Rows.Sum(static row => row.Encoded.Length + 2L));
+        var native = rocksdb_writebatch_create_with_params((nuint)bytes + 1024, 0, 0, 0);
+        var buffer = new ArrayBufferWriter<byte>();
         foreach (var (space, rows, cleared) in batches)
         {
             if (cleared is { } keys && BoundsOf(space, keys) is var (from, to))

@@ -102,7 +102,12 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_writeoptions_disable_WAL(nint options, int disable);
 
     [LibraryImport(Library)]
-    public static partial nint rocksdb_writebatch_create();
+    public static partial nint rocksdb_writebatch_create_with_params(
+        nuint reservedBytes,
+        nuint maxBytes,
+        nuint protectionBytes,
+        nuint timestampBytes
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_put(

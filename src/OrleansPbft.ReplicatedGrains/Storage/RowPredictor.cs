@@ -1,0 +1,72 @@
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A row that a call will probably look up.</summary>
+/// <param name="Next">Gives the key that follows from the row's value; null if none does.</param>
+internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byte>, string>? Next = null);
+
+/// <summary>Tells the <see cref="Prefetcher"/> the rows of the calls' ids, grains, events, histories and indexes.</summary>
+/// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>
+internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
+{
+    /// <inheritdoc cref="IPrefetchedService.PredictKeys"/>
+    public IEnumerable<IEnumerable<byte[]>> Predict(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations
+    )
+    {
+        List<GrainPath> called = [];
+        List<PredictedRow> rows = [];
+        try
+        {
+            foreach (var (client, bytes) in operations)
+            {
+                var call = GrainCall.Decode(bytes.Span);
+                called.Add(new(call.Grain, call.Key));
+                if (call.Id is not null)
+                    rows.Add(new(IdempotencyStore.KeyOf(client, call, isSigned: false)));
+            }
+        }
+        catch (OperationRejectedException)
+        {
+            // The trial will reject that call. Stopping here limits a batch of such calls to one exception.
+        }
+
+        foreach (var paths in called.GroupBy(static path => path.Name))
+            rows.AddRange(classes.Find(paths.Key) is { } grain ? RowsOf(grain, paths) : []);
+        yield return rows.Select(static row => Encoding.UTF8.GetBytes(row.Key));
+        yield return rows.Select(Follow).OfType<string>().Select(Encoding.UTF8.GetBytes);
+    }
+
+    private IEnumerable<PredictedRow> RowsOf(GrainClass grain, IEnumerable<GrainPath> paths)
+    {
+        var markers = Follow(EventLog.PredictMarkers(grain.Name));
+        var indexes = grain.Indexes.Select(classes.Indexes.PredictPrefix).OfType<string>().ToArray();
+        foreach (var path in paths)
+        {
+            yield return new(path.ToString());
+            if (markers is not null)
+                yield return new(markers + path.Key);
+            if (grain.History is not null)
+                yield return HistoryStore.Predict(path);
+            foreach (var prefix in indexes)
+                yield return IndexStore.Predict(prefix, path.Key);
+        }
+    }
+
+    private string? Follow(PredictedRow row)
+    {
+        try
+        {
+            return row.Next is not null && cache.Find(Encoding.UTF8.GetBytes(row.Key)) is { IsRemoval: false } found
+                ? row.Next(found.Value)
+                : null;
+        }
+        catch (OperationRejectedException)
+        {
+            return null; // the value is damaged, which the call that reads it will report
+        }
+    }
+}
