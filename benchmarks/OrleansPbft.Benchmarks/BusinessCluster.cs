@@ -53,7 +53,7 @@ internal sealed class BusinessCluster(Checkout checkout, int port, TimeSpan dela
         if (!_isWarm)
         {
             var features = calls.Features & ~Features.LightClient;
-            await Load.RunAsync(calls with { Callers = 4, Duration = 4 * warmUp, Features = features, ReadRate = 50 });
+            await Load.RunAsync(calls with { Callers = 4, Duration = 7 * warmUp, Features = features, ReadRate = 50 });
             _isWarm = true;
         }
 

@@ -185,7 +185,7 @@ internal static partial class Commands
         private readonly Option<int> _seconds = Positive("--seconds", "The duration of a turn.", seconds);
         private readonly Option<int> _warmUp = Positive(
             "--warm-up",
-            "The seconds of warm-up for each kind of call. A federation's first kind gets five times as long.",
+            "The seconds of warm-up for each kind of call. A federation's first kind gets eight times as long.",
             warmUp
         );
 
