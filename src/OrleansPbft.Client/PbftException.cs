@@ -96,17 +96,28 @@ public sealed class PbftNotListedException : PbftException
 public sealed class PbftSessionLostException(string message)
     : PbftException("session-lost", message, mayHaveExecuted: true);
 
-/// <summary>The cluster executed the operations once, but no longer keeps their results.</summary>
-/// <param name="sequence">See <see cref="Sequence"/>.</param>
-public sealed class PbftResultDroppedException(SequenceNumber sequence)
-    : PbftException(
-        "result-dropped",
-        $"The operations were executed at {sequence}, but the cluster no longer keeps their results. Read what they changed.",
-        mayHaveExecuted: true
-    )
+/// <summary>The cluster executed the operations once, but no longer keeps their results. Do not send them again.</summary>
+/// <remarks>
+/// Also thrown for the repetition of a grain call with an id, if its result was not kept because its user already had
+/// 16 MiB of stored results above 1 KiB.
+/// </remarks>
+public sealed class PbftResultDroppedException : PbftException
 {
-    /// <summary>The sequence number of the batch in which the operations were executed.</summary>
-    public SequenceNumber Sequence { get; } = sequence;
+    /// <summary>Creates the exception, with a message that says what to do.</summary>
+    /// <param name="sequence">See <see cref="Sequence"/>.</param>
+    public PbftResultDroppedException(SequenceNumber sequence)
+        : this(
+            $"The operations were executed at {sequence}, but the cluster no longer keeps their results. Read what they changed.",
+            sequence
+        ) { }
+
+    internal PbftResultDroppedException(string message, SequenceNumber sequence)
+        : base("result-dropped", message, mayHaveExecuted: true) => Sequence = sequence;
+
+    /// <summary>
+    /// The sequence number of the batch in which the operations were executed; zero for the repetition of a call with an id.
+    /// </summary>
+    public SequenceNumber Sequence { get; }
 }
 
 /// <summary>
@@ -129,8 +140,7 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 /// <summary>
 /// A call with this call id was executed, but for another grain or method, or with other arguments. The new call was
 /// not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first call may have been an attempt
-/// at the same work, by another version of the program. Also thrown for a repetition whose result was not kept,
-/// because its user already had 16 MiB of stored results above 1 KiB.
+/// at the same work, by another version of the program.
 /// </summary>
 /// <param name="message">Names the id.</param>
 public sealed class PbftCallIdConflictException(string message)

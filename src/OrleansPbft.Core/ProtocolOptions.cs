@@ -94,7 +94,7 @@ public sealed record ProtocolOptions
     /// </summary>
     /// <value>
     /// 128 KiB by default; 1 KiB to 64 MiB. It must leave 5 bytes for each of <see cref="MaxOperationsPerRequest"/>
-    /// results, plus 4 bytes, or 12 with a ledger.
+    /// results, plus 4 bytes, or 12 with a ledger. A cluster with replicated grains needs at least the default.
     /// </value>
     public int MaxResultBytes { get; set; } = 128 << 10;
 

@@ -281,6 +281,13 @@ internal sealed class Replica : IReplicaState
 
     public void Release(StateSnapshot state) => _donor.LeasedByHost.Remove(state);
 
+    /// <summary>The batch that this replica has accepted for a slot, or else the draft; null for neither.</summary>
+    public Batch? FindAccepted(SequenceNumber sequence)
+    {
+        var slot = _agreement.Log.Find(sequence);
+        return slot?.Proposal?.Batch ?? slot?.Committed ?? _endorser.FindDraft(sequence);
+    }
+
     /// <inheritdoc cref="ReplicatedState.IsBackground"/>
     public bool IsBackground(ReadOnlyMemory<byte> operation) => _executor.IsBackground(operation);
 

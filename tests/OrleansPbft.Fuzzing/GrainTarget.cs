@@ -1,6 +1,7 @@
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Fuzzing;
@@ -62,6 +63,8 @@ internal sealed class GrainTarget : ITarget
 
     private readonly GrainClasses _classes = new([typeof(Sink)], new ServiceCollection().BuildServiceProvider());
 
+    private readonly RowCache _cache = new(StateSnapshot.Empty([""], new MemoryStateStorage()), table: 0, maxBytes: 0);
+
     public AllocationLimit Limit => new(Fixed: 256 << 10, PerByte: 1024);
 
     public IEnumerable<string> Tokens =>
@@ -79,6 +82,7 @@ internal sealed class GrainTarget : ITarget
             "\\u0000",
             "\"$type\":\"Dot\",",
             "\"id\":\"a\",",
+            "\"user\":{\"name\":\"a@b\",\"roles\":[]},",
         ];
 
     public IEnumerable<byte[]> Seeds()
@@ -102,9 +106,12 @@ internal sealed class GrainTarget : ITarget
         );
     }
 
-    private static bool Run(TestReplica replica, byte[] call, int sequence)
+    private bool Run(TestReplica replica, byte[] call, int sequence)
     {
         _ = GrainCall.NameIn(call);
+        _ = ((IPrefetchedService)new ReplicatedGrainService(_classes))
+            .PredictKeys([(TestReplica.Authority, call)], _cache)
+            .Sum(static keys => keys.Count());
         return IsDone(0) | IsDone(sequence);
 
         bool IsDone(int at)

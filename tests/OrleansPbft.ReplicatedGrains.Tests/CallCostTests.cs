@@ -109,18 +109,41 @@ public sealed class CallCostTests
         }
     }
 
-    [Fact]
-    public void The_rows_of_a_grain_s_features_are_prefetched()
+    /// <summary>Nobody can predict an index's new listing, whose key has the new value.</summary>
+    [Theory]
+    [InlineData(Features.None, 0)]
+    [InlineData(Features.CallIds, 0)]
+    [InlineData(Features.Events, 0)]
+    [InlineData(Features.History, 0)]
+    [InlineData(Features.Index, 0)]
+    public void The_rows_of_a_call_s_features_are_prefetched(Features features, int rowsOfAllCalls)
     {
-        var replica = new CostedReplica(hasLedger: false, typeof(FullAccount), typeof(CostedBranch));
-        var payments = ForKeys(ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100), 0, 2 * Calls);
-        replica.Write(payments);
+        var replica = new CostedReplica(hasLedger: false, AccountWith(features), typeof(CostedBranch));
+        var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100);
+        replica.Write(ForKeys(pay, 0, 2 * Calls, features == Features.CallIds ? "old" : null));
         replica.Restart();
+        var payments = ForKeys(pay, 0, 2 * Calls, features == Features.CallIds ? "new" : null);
         replica.Write(payments[..Calls]); // loads the rows that all calls share
 
         replica.Prefetch(payments[Calls..]);
 
-        Assert.InRange(replica.Measure(Calls, () => replica.Write(payments[Calls..])).RowsRead, 0, 0.9);
+        Assert.Equal(rowsOfAllCalls, replica.Measure(calls: 1, () => replica.Write(payments[Calls..])).RowsRead);
+    }
+
+    [Fact]
+    public void An_entry_of_a_history_takes_as_much_of_the_quota_as_its_guide_says()
+    {
+        Assert.Equal(320, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);
+
+        static long GrowthWith(Features features)
+        {
+            var replica = new CostedReplica(hasLedger: false, AccountWith(features), typeof(CostedBranch));
+            var payments = ForKeys(ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100), 0, Calls);
+            replica.Write(payments);
+            var before = replica.Size;
+            replica.Write(payments);
+            return replica.Size - before;
+        }
     }
 
     [Fact]
@@ -163,8 +186,8 @@ public sealed class CallCostTests
             allocated: 64_900
         );
 
-    private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count) =>
-        [.. Enumerable.Range(first, count).Select(key => (call with { Key = $"{key}" }).Encode())];
+    private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count, string? idPrefix = null) =>
+        [.. Enumerable.Range(first, count).Select(key => (call with { Key = $"{key}", Id = idPrefix is null ? null : $"{idPrefix}{key}" }).Encode())];
 
     private static Type AccountWith(Features features) =>
         features switch

@@ -126,7 +126,8 @@ public sealed class CallIdTests
 
         Assert.InRange(grains.Service.CallIds.Bytes, 15 << 20, 17 << 20);
         Assert.Equal("2", DrawAs("eve", "0"));
-        Assert.Contains("was not kept", $"{grains.Submit(Client, CallAs("eve", "199", 100_000).Encode())[0]}");
+        Assert.Contains("has executed", Assert.Throws<PbftResultDroppedException>(() => RepeatLast(100_000)).Message);
+        Assert.Throws<PbftCallIdConflictException>(() => RepeatLast(width: 1));
         Assert.Equal(("202", "202"), (DrawAs("eve", "a", width: 0), DrawAs("eve", "a", width: 0)));
         Assert.Equal(("203", "203"), (DrawAs("ada", "a"), DrawAs("ada", "a")));
 
@@ -135,6 +136,8 @@ public sealed class CallIdTests
             {
                 User = new($"{user}@bank", []),
             };
+
+        void RepeatLast(int width) => GrainClient.ValueOf(grains.Submit(Client, CallAs("eve", "199", width).Encode())[0]);
 
         string DrawAs(string user, string id, int width = 100_000) =>
             ServiceJson.Decode<string>(grains.Call(CallAs(user, id, width), Client).Data.Span).Trim();

@@ -45,6 +45,9 @@ internal sealed class CostedReplica
 
     public ServiceState Values { get; }
 
+    /// <summary>The bytes that count towards the quota.</summary>
+    public long Size => _state.Size;
+
     /// <summary>Stores all rows, and empties their caches.</summary>
     public void Restart()
     {
@@ -58,7 +61,7 @@ internal sealed class CostedReplica
         var service = (IPrefetchedService)_state.Services[0];
         foreach (
             var keys in service.PredictKeys(
-                operations.Select(static bytes => (default(ClientId), bytes)),
+                operations.Select(static bytes => (Caller, bytes)),
                 _state.Caches[0]
             )
         )

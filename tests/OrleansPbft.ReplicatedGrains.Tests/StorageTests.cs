@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Text;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
@@ -69,6 +70,27 @@ public sealed class StorageTests : IDisposable
 
         IEnumerable<byte[]> Predict(ReadOnlyMemory<byte> bytes) =>
             service.PredictKeys([(default, bytes)], _state.Caches[0]).SelectMany(static keys => keys);
+    }
+
+    [Theory]
+    [InlineData("{")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":""}""")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":"a","user":{"name":null,"roles":[]}}""")]
+    public void The_prefetch_skips_tokens_oversized_keys_and_the_sender_of_a_malformed_call(string malformed)
+    {
+        (ClientId, ReadOnlyMemory<byte>)[] operations =
+        [
+            (new(1), "e.token."u8.ToArray()),
+            (new(1), Call(new('k', GrainInterface.MaxKeyChars + 1), "Clear").Encode()),
+            (new(1), Call("a", "Clear").Encode()),
+            (new(1), Encoding.UTF8.GetBytes(malformed)),
+            (new(1), Call("b", "Clear").Encode()),
+            (new(2), Call("c", "Clear").Encode()),
+        ];
+
+        var rounds = ((IPrefetchedService)_state.Services[0]).PredictKeys(operations, _state.Caches[0]);
+
+        Assert.Equal(["Pantry/a", "Pantry/c"], rounds.SelectMany(static keys => keys).Select(Encoding.UTF8.GetString));
     }
 
     [Fact]

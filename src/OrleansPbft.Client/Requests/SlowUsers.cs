@@ -24,7 +24,7 @@ internal sealed class SlowUsers
     /// <summary>The usual latency follows a faster request at once, and slower requests over about this many.</summary>
     private const int Smoothing = 32;
 
-    private readonly Dictionary<int, (bool IsIsolated, Instant PaidAt, Instant RestsUntil)> _suspects = [];
+    private readonly Dictionary<int, (bool IsIsolated, Instant PaidAt, Instant RestsUntil, Instant DelayEnded)> _suspects = [];
     private TimeSpan? _usualLatency;
     private (int User, Instant ActiveUntil) _latest;
     private Instant _previousActiveUntil; // of the latest user other than that
@@ -86,7 +86,9 @@ internal sealed class SlowUsers
     {
         if (_suspects.Count == MaxSuspects)
             _suspects.Clear();
-        var paidAt = _suspects.GetValueOrDefault(call.User).PaidAt;
+        var (_, paidAt, _, delayEnded) = _suspects.GetValueOrDefault(call.User);
+        if (call != _isolatedCall && call.TakenAt < delayEnded)
+            return; // one stall delays all requests that are under way
         var debt = Instant.Max(paidAt, now).Since(now) + (DebtFactor * delay);
         var rest = TimeSpan.Zero;
         if (call == _isolatedCall)
@@ -94,7 +96,8 @@ internal sealed class SlowUsers
         _suspects[call.User] = (
             IsIsolated: call.TakenAt < paidAt,
             PaidAt: now.Plus(TimeSpans.Min(debt, 2 * TimeLimits.ClientThrottle)),
-            RestsUntil: now.Plus(rest)
+            RestsUntil: now.Plus(rest),
+            DelayEnded: now
         );
     }
 

@@ -31,6 +31,17 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         && LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) != true
         && state is { HasEnded: false, IsCheckpointDue: false };
 
+    public Batch? FindDraft(SequenceNumber sequence)
+    {
+        foreach (var draft in _drafts)
+        {
+            if (draft.Sequence == sequence)
+                return draft.Batch;
+        }
+
+        return null;
+    }
+
     /// <summary>Keeps a draft until this replica has executed the batches before it.</summary>
     /// <remarks>
     /// The view's time-outs pause during a trial, so a faulty primary must not be able to cause one trial after

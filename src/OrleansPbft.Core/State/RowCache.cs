@@ -126,15 +126,14 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         _recent.Add(row);
     }
 
-    private bool Remove(Row key)
+    private void Remove(Row key)
     {
         if (_recent.TryGetValue(key, out var row))
             _recent.Remove(row);
         else if (_older.TryGetValue(key, out row))
             _older.Remove(row);
         else
-            return false;
+            return;
         _bytes -= MemoryOf(row);
-        return true;
     }
 }

@@ -141,8 +141,8 @@ internal sealed class TableBuffer
     }
 
     /// <summary>
-    /// Makes <paramref name="checkpoint"/>, which includes the sealed changes, the new base. The sealed rows become
-    /// ordinary cached rows.
+    /// Makes <paramref name="checkpoint"/>, which includes the sealed changes, the new base. The sealed rows that
+    /// replace others become ordinary cached rows. New rows stay out of the cache until they are read.
     /// </summary>
     public void MoveTo(StateSnapshot checkpoint)
     {

@@ -5,7 +5,11 @@ namespace OrleansPbft.Node;
 /// <summary>One moment on the clocks of <see cref="ClientShares"/>.</summary>
 /// <param name="Listening">Stands still while the replica cannot receive, which therefore makes no client seem slow.</param>
 /// <param name="Idle">For how long in all the replica has had neither a job nor a batch under way.</param>
-internal readonly record struct ShareTime(Instant Now, Instant Listening, TimeSpan Idle);
+internal readonly record struct ShareTime(Instant Now, Instant Listening, TimeSpan Idle)
+{
+    /// <summary>Also stands still while the replica is idle.</summary>
+    public Instant Working => Listening.Plus(-Idle);
+}
 
 /// <summary>Tells whether a client is <em>busy</em>, so that others should yield to it. Not thread-safe.</summary>
 /// <remarks>
@@ -16,7 +20,10 @@ internal readonly record struct ShareTime(Instant Now, Instant Listening, TimeSp
 /// </remarks>
 internal sealed class ClientDemand
 {
-    /// <summary>An answer earns this part of its delay, because a starved client gets few answers.</summary>
+    /// <summary>
+    /// A request earns this part of its delay, because a starved client gets few answers. A read does not, because its
+    /// sender can have it parked.
+    /// </summary>
     private const double DelayFraction = 1.0 / 16;
 
     /// <summary>Below zero, so that a single call makes nobody busy.</summary>
@@ -24,9 +31,9 @@ internal sealed class ClientDemand
 
     private (RequestId Id, Instant AskedAt)? _request; // the newest, if it has no answer
     private (RequestId Id, Instant AskedAt)? _read;
+    private (RequestId Id, Instant AskedAt)? _timed; // on the working clock; only one, so that no delay counts twice
     private TimeSpan _patience = MinPatience; // at SeenAt
     private TimeSpan _idleWhenSeen;
-    private Instant _waitsSince; // without any answer
     private Instant _answeredAt;
 
     /// <summary>When the client last asked, was served, or was kept from asking, on the listening clock.</summary>
@@ -45,7 +52,7 @@ internal sealed class ClientDemand
     {
         if (!IsWaiting(time))
         {
-            (_request, _read, _waitsSince) = (null, null, time.Listening);
+            (_request, _read, _timed) = (null, null, null);
             SeenAt = Instant.Min(SeenAt.Plus(age), time.Listening);
         }
 
@@ -53,7 +60,7 @@ internal sealed class ClientDemand
         if (isRead)
             _read = (id, time.Listening);
         else if (_request?.Id is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
-            _request = (id, time.Listening);
+            (_request, _timed) = ((id, time.Listening), _timed ?? (id, time.Working));
     }
 
     public void OnServed(TimeSpan work, in ShareTime time)
@@ -68,8 +75,12 @@ internal sealed class ClientDemand
             return; // the answer to a background operation
         var now = time.Listening;
         if (now > _answeredAt)
-            Settle(time, earned: TimeLimits.ThinkTime + (DelayFraction * now.Since(_waitsSince)));
-        _answeredAt = _waitsSince = now;
+            Settle(time, earned: TimeLimits.ThinkTime);
+        if (_timed is { } timed && timed.Id == id)
+            Settle(time, earned: DelayFraction * time.Working.Since(timed.AskedAt));
+        _answeredAt = now;
+        if (_timed?.Id == id || _timed?.AskedAt < time.Working.Plus(-TimeLimits.ClientActivity))
+            _timed = null;
         var lostBefore = now.Plus(-TimeLimits.ClientActivity);
         if (_request?.Id == id || _request?.AskedAt < lostBefore)
             _request = null;

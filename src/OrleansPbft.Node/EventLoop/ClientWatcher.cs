@@ -13,27 +13,23 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
-    private SequenceNumber _proposed; // in the latest draft or proposal
     private bool _isIdle;
 
-    /// <summary>A backup first sees most requests in the primary's batches.</summary>
-    public void OnInput(in Input input)
+    public void OnStepping(in Input input)
     {
-        switch (input.Kind)
-        {
-            case InputKind.Request:
-                OnAsked(input.Request.Id, input.Request.Operations.AsSpan(), isRead: false);
-                break;
-            case InputKind.Read when input.Read.WaitedFor is null:
-                OnAsked(ReadJob.IdOf(input.Read), input.Read.Operations.AsSpan(), isRead: true);
-                break;
-            case InputKind.Draft:
-                OnProposed(input.Draft.Sequence, input.Draft.Batch);
-                break;
-            case InputKind.PrePrepare when !input.PrePrepare.IsUnauthenticated:
-                OnProposed(input.PrePrepare.Sequence, input.PrePrepare.Batch);
-                break;
-        }
+        if (input.Kind == InputKind.Request)
+            OnAsked(input.Request.Id, input.Request.Operations.AsSpan(), isRead: false);
+        else if (input.Kind == InputKind.Read && input.Read.WaitedFor is null)
+            OnAsked(ReadJob.IdOf(input.Read), input.Read.Operations.AsSpan(), isRead: true);
+    }
+
+    /// <summary>A backup first sees most requests in batches. Any peer can send those, so only accepted ones count.</summary>
+    public void OnStepped(in Input input)
+    {
+        if (input.Kind == InputKind.Draft)
+            OnProposed(input.Draft.Sequence, input.Draft.Batch);
+        else if (input.Kind == InputKind.PrePrepare && !input.PrePrepare.IsUnauthenticated)
+            OnProposed(input.PrePrepare.Sequence, input.PrePrepare.Batch);
     }
 
     public void OnPerformed(Instant now, in Effect effect)
@@ -46,7 +42,7 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 
     public void OnIterationEnded()
     {
-        var isIdle = ((IReplicaState)replica).RunningJob is null && _proposed <= replica.LastExecuted;
+        var isIdle = ((IReplicaState)replica).RunningJob is null && replica.FindAccepted(replica.LastExecuted.Next) is null;
         if (isIdle != _isIdle)
             shares.SetIdle(_isIdle = isIdle);
     }
@@ -71,9 +67,8 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 
     private void OnProposed(SequenceNumber sequence, Batch batch)
     {
-        if (sequence <= replica.LastExecuted)
+        if (!ReferenceEquals(replica.FindAccepted(sequence), batch))
             return;
-        _proposed = sequence;
 
         // A backup that was spared a large draft hears of its requests only after their trial (ADR 0084).
         foreach (var request in batch.Requests)

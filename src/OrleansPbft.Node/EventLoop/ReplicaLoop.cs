@@ -458,11 +458,12 @@ internal sealed class ReplicaLoop
         var (output, before) = (_output.Buffer, _output.Buffer.Count);
         var isForwarded = arrival.Input.Kind == InputKind.Request && arrival.Origin != IncomingEnvelope.FromClients;
         _observer.OnStepping(arrival);
-        _clients.OnInput(arrival.Input);
+        _clients.OnStepping(arrival.Input);
         if (isForwarded)
             _replica.Step(arrival.At, Input.Of(arrival.Input.Request, new(arrival.Origin)), output);
         else
             _replica.Step(arrival.At, arrival.Input, output);
+        _clients.OnStepped(arrival.Input);
         _observer.OnStepped(arrival.At, arrival, output.Effects[before..]);
     }
 

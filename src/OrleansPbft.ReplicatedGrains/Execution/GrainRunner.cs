@@ -374,15 +374,16 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             return result;
         }
 
-        if (spent.Digest.IsEmpty)
-            throw new PbftCallIdConflictException(
-                $"A call with the id {request.Id} has executed, but its result was not kept, because this user has too many large results. "
-                    + "Do not send it again. Read the grain instead."
-            );
         if (!CallDigest.Matches(spent.Digest.Span, request, method, complete))
             throw new PbftCallIdConflictException(
                 $"This client has given the id {request.Id} to another call, which has executed. Choose a new id only for a new call. "
                     + "If this is a retry and the method has changed since, do not send it again."
+            );
+        if (spent.IsResultDropped)
+            throw new PbftResultDroppedException(
+                $"This call with the id {request.Id} has executed, but its result was not kept, because this user has too many large results. "
+                    + "Do not send it again with another id. Read the grain instead.",
+                sequence: default
             );
         if (method is null)
             return result;

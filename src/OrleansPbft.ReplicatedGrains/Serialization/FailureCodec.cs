@@ -80,7 +80,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "busy" => new PbftBusyException(surrogate.Message, surrogate.RetryAfter, surrogate.MayHaveExecuted),
             "no-quorum" => new PbftTimeoutException(surrogate.Message, surrogate.MayHaveExecuted),
             "session-lost" => new PbftSessionLostException(surrogate.Message),
-            "result-dropped" => new PbftResultDroppedException(new(surrogate.Sequence)),
+            "result-dropped" => new PbftResultDroppedException(surrogate.Message, new(surrogate.Sequence)),
             "result-unreadable" => new PbftResultUnreadableException(surrogate.Message),
             "call-id-conflict" => new PbftCallIdConflictException(surrogate.Message),
             "call-expired" => new PbftCallExpiredException(surrogate.Message),

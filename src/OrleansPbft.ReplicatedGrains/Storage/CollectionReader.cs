@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Reads one page of a durable collection for a caller outside the grain.</summary>
 internal sealed class CollectionReader(GrainTransaction transaction, GrainClass grain, GrainPath path, EntryQuery query)
 {
-    /// <summary>With the longest cursor, a page fits into the default <see cref="ProtocolOptions.MaxResultBytes"/>.</summary>
+    /// <summary>With the longest cursor, a page fits into <see cref="GrainPages.MinResultBytes"/>.</summary>
     private const int PageBytes = 100 << 10;
 
     private const int MaxEntries = 1000;

@@ -31,7 +31,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
 {
     /// <summary>
     /// A page ends once it has this size, and a large value is read in parts of this size. With one more inline value,
-    /// and in base64, a page fits into the default <see cref="ProtocolOptions.MaxResultBytes"/>.
+    /// and in base64, a page fits into <see cref="GrainPages.MinResultBytes"/>.
     /// </summary>
     public const int PageBytes = 56 << 10;
 

@@ -106,7 +106,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             {
                 Room = room,
             }
-            : new(spent.ExpiresAt, Digest: default, Result: default, Room: null);
+            : new(spent.ExpiresAt, spent.Digest, Result: default, Room: null, IsResultDropped: true);
     }
 
     private static string HashedKey(string prefix, ClientId owner, string name)

@@ -19,19 +19,24 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
     {
         List<GrainPath> called = [];
         List<PredictedRow> rows = [];
-        try
+        HashSet<ClientId> skipped = [];
+        foreach (var (client, bytes) in operations)
         {
-            foreach (var (client, bytes) in operations)
+            if (SignedCall.IsToken(bytes.Span) || skipped.Contains(client))
+                continue;
+            try
             {
                 var call = GrainCall.Decode(bytes.Span);
-                called.Add(new(call.Grain, call.Key));
+                if (call.Key.Length > GrainInterface.MaxKeyChars)
+                    continue;
                 if (call.Id is not null)
                     rows.Add(new(IdempotencyStore.KeyOf(client, call, isSigned: false)));
+                called.Add(new(call.Grain, call.Key));
             }
-        }
-        catch (OperationRejectedException)
-        {
-            // The trial will reject that call. Stopping here limits a batch of such calls to one exception.
+            catch (OperationRejectedException)
+            {
+                skipped.Add(client); // the trial will reject that call, and a client may cause only one exception here
+            }
         }
 
         foreach (var paths in called.GroupBy(static path => path.Name))

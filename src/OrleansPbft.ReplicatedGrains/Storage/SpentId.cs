@@ -5,26 +5,26 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The row of one call id. It is stored as an array, because names would double its size.</summary>
-/// <param name="Digest">The <see cref="CallDigest"/>; empty if the result was not kept.</param>
+/// <param name="Digest">The <see cref="CallDigest"/>.</param>
 /// <param name="Result">The result, as JSON.</param>
 /// <param name="Room">The key of the counter in which the row counts; null if its owner has no limit.</param>
+/// <param name="IsResultDropped">True if the result had no room. It is then stored as nil.</param>
 internal readonly record struct SpentId(
     Instant ExpiresAt,
     ReadOnlyMemory<byte> Digest,
     ReadOnlyMemory<byte> Result,
-    string? Room
+    string? Room,
+    bool IsResultDropped = false
 )
 {
     public static SpentId Read(ReadOnlyMemory<byte> stored)
     {
         var reader = new MessagePackReader(stored);
         reader.ReadArrayHeader();
-        return new(
-            new(reader.ReadInt64()),
-            reader.ReadBytes()!.Value.First,
-            reader.ReadStringSequence()!.Value.First,
-            reader.ReadString()
-        );
+        var expiresAt = new Instant(reader.ReadInt64());
+        var digest = reader.ReadBytes()!.Value.First;
+        var result = reader.ReadStringSequence();
+        return new(expiresAt, digest, result?.First ?? default, reader.ReadString(), IsResultDropped: result is null);
     }
 
     /// <summary>Reads <see cref="ExpiresAt"/>, for which the first part of a large value is enough.</summary>
@@ -42,7 +42,10 @@ internal readonly record struct SpentId(
         writer.WriteArrayHeader(4);
         writer.Write(ExpiresAt.Microseconds);
         writer.Write(Digest.Span);
-        writer.WriteString(Result.Span);
+        if (IsResultDropped)
+            writer.WriteNil();
+        else
+            writer.WriteString(Result.Span);
         writer.Write(Room);
         writer.Flush();
         state.PutBytes(key, buffer.Bytes.WrittenSpan);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -21,6 +22,8 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
         problems.AddRange(options.Protocol.Problems());
         if (Core.FormatVersions.FindUnsupported(options.Protocol) is { } unsupported)
             problems.Add(unsupported);
+        if (GrainPages.FindProblem(options.Service, options.Protocol) is { } tooSmall)
+            problems.Add(tooSmall);
 
         var chosen = options.Service.Split(',');
         Require(

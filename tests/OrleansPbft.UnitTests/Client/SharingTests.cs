@@ -373,6 +373,23 @@ public sealed class SharingTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task One_stall_of_two_requests_isolates_nobody()
+    {
+        await CallAsync('a', TimeSpan.Zero);
+        var stalled = Task.WhenAll(Submit(CallOf('s')), Submit(CallOf('s')));
+        Sent[] requests = [await _test.Transport.NextAsync(), await _test.Transport.NextAsync()];
+        _test.Time.Advance(TimeLimits.Turn);
+        Array.ForEach(requests, Answer);
+        await stalled.InTime();
+
+        _ = Submit(CallOf('s'));
+        _ = Submit(CallOf('s'));
+
+        Assert.True(_test.Transport.TryNext(out _));
+        Assert.True(_test.Transport.TryNext(out _));
+    }
+
+    [Fact]
     public async Task A_slow_user_who_is_alone_never_rests()
     {
         await CallAsync('s', TimeSpan.Zero);

@@ -172,7 +172,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
 
             var latencies = Enumerable.Range(0, 20).Select(_ => cluster.CallAndWait().Latency).ToList();
 
-            Assert.InRange(Assert.Single(latencies, static latency => latency > Messages), Messages, Ms(32) + Messages);
+            Assert.InRange(Assert.Single(latencies, static latency => latency > Messages), Ms(125), Ms(125) + Messages);
         });
 
     [Fact]

@@ -31,7 +31,7 @@ public sealed class SharedClusterTests : DraftTestBase
         var beside = Run(loads);
 
         Assert.All(loads.Zip(beside), static pair =>
-            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.39, 0.65)
+            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.4, 0.65)
         );
     }
 
@@ -54,19 +54,23 @@ public sealed class SharedClusterTests : DraftTestBase
         var latencies = Array.ConvertAll(loads, static _ => new List<TimeSpan>());
         for (var client = 0; client < loads.Length; client++)
             Call(client);
-        cluster.Pass(TimeSpan.FromSeconds(8));
+        var start = PassWholeTurns(seconds: 8);
         Array.ForEach(latencies, static list => list.Clear());
-        cluster.Pass(TimeSpan.FromSeconds(Seconds));
-        // A count of the requests would be too coarse for long turns.
-        return
-        [
-            .. latencies.Zip(loads, static (list, load) =>
-                (
-                    1000 / (list.Average(static took => took.TotalMilliseconds) + load.Pause),
-                    list.Order().ElementAt(list.Count / 2)
-                )
-            ),
-        ];
+        var period = PassWholeTurns(Seconds).Since(start);
+        Console.Error.WriteLine($"DIAG {string.Join(",", loads.AsEnumerable())} {period} {string.Join(",", latencies.Select(l => $"{l.Count}={l.Count / period.TotalSeconds:F4}"))} {string.Join(" ", latencies[0].Take(14).Select(t => (int)t.TotalMilliseconds))}");
+        return Array.ConvertAll(latencies, list =>
+            (list.Count / period.TotalSeconds, list.Order().ElementAt(list.Count / 2))
+        );
+
+        // Ends with an answer to the first client, whose turns are so long that a part of one would distort the rates.
+        Instant PassWholeTurns(int seconds)
+        {
+            cluster.Pass(TimeSpan.FromSeconds(seconds));
+            var (answers, deadline) = (latencies[0].Count, cluster.Time.Now.Plus(TimeLimits.Client));
+            while (latencies[0].Count == answers)
+                Assert.True(cluster.Time.RunNext(deadline), "The first client starves.");
+            return cluster.Time.Now;
+        }
 
         void Call(int client)
         {

@@ -1,4 +1,5 @@
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Core.Tests;
 
@@ -78,6 +79,42 @@ public sealed class PrefetcherTests
         Assert.Equal(Keys, MissesOf(replica));
     }
 
+    [Fact]
+    public void A_replica_that_was_spared_a_draft_prefetches_only_the_rows_that_its_outcome_replaces()
+    {
+        var endorser = new ReplicaUnderTest(secondService: new KeyWriter());
+        var replica = new ReplicaUnderTest(secondService: new KeyWriter(), scheduler: _jobs);
+        for (var sequence = 1; sequence <= replica.Options.CheckpointInterval; sequence++)
+            replica.Execute(Endorse(sequence, Puts(sequence)));
+        RunJobs(); // computes the checkpoint, whose new rows are not cached
+        replica.Execute(Endorse(5, Puts(1)));
+        Assert.Equal(Keys, MissesOf(replica));
+        var proposal = Endorse(6, [.. Puts(2), .. Puts(0)]);
+
+        replica.Step(proposal);
+        RunJobs();
+        Assert.Equal(2 * Keys, MissesOf(replica));
+
+        replica.Execute(proposal);
+        Assert.Equal(2 * Keys, MissesOf(replica));
+        Assert.Equal(endorser.State.ComputeDigest(), replica.State.ComputeDigest());
+
+        PrePrepare Endorse(int sequence, IEnumerable<byte[]> operations)
+        {
+            var trial = Drafts.Try(endorser.State, Proposal(sequence, operations).Batch, default);
+            var endorsed = Make.PrePrepare(sequence, Drafts.Decide(trial));
+            endorser.Execute(endorsed);
+            return endorsed;
+        }
+
+        void RunJobs()
+        {
+            while (_jobs.Waiting.TryDequeue(out var job))
+                InlineScheduler.Instance.Start(job);
+            replica.Step(Input.Tick);
+        }
+    }
+
     private static long MissesOf(ReplicaUnderTest replica) => replica.State.Caches[1].Misses;
 
     private static IEnumerable<byte[]> Puts(int group) =>
@@ -101,5 +138,22 @@ public sealed class PrefetcherTests
         replica.Execute(Proposal(1, Puts(1)));
         Assert.Empty(_jobs.Waiting);
         return replica;
+    }
+
+    /// <summary>Changes the row whose key is the whole operation, and predicts nothing.</summary>
+    private sealed class KeyWriter() : FakeEndorsedService("KeyWriter/1"), IPrefetchedService
+    {
+        public IEnumerable<IEnumerable<byte[]>> PredictKeys(
+            IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
+            RowCache cache
+        ) => [];
+
+        protected override byte[] Run(StateTable table, ReadOnlySpan<byte> operation, in OperationContext context)
+        {
+            table.Set(operation, BitConverter.GetBytes(context.Timestamp.Microseconds));
+            return [];
+        }
+
+        protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) => [];
     }
 }

@@ -79,7 +79,7 @@ public sealed class DamagedStateTests
         cluster.AssertAllEqual();
     }
 
-    /// <summary>The operations only need their own rows. The checkpoint reads all of the range.</summary>
+    /// <summary>The operations only need their own rows. The checkpoint reads all but the last part of the range.</summary>
     [Fact]
     public void A_damaged_row_that_is_met_while_its_range_is_split_is_repaired_too()
     {
@@ -251,6 +251,21 @@ public sealed class DamagedStateTests
 
         for (var i = 0; i < 4; i++)
             cluster.Submit(Put(Damaged));
+
+        Assert.Single(cluster.Replicas.Events(3, ProtocolEventKind.StateDiverged));
+        cluster.AssertAllEqual();
+        cluster.StableAt(3).Verify();
+    }
+
+    /// <summary>A split does not read its last part, so it cannot count the range's rows.</summary>
+    [Fact]
+    public void A_missing_row_in_a_range_that_is_split_is_repaired_as_a_divergence()
+    {
+        var cluster = new StoreCluster().Fill(Keys);
+        cluster.Disks[3].Corrupt(Table, Row.Removal(Make.Bytes(Key(0))));
+
+        for (var i = 0; i < 4; i++)
+            cluster.Submit(KeyValueOperation.Put($"{Key(0)}/{i}", new byte[200]));
 
         Assert.Single(cluster.Replicas.Events(3, ProtocolEventKind.StateDiverged));
         cluster.AssertAllEqual();

@@ -43,6 +43,24 @@ public sealed class ClientShareTests
         Assert.False(IsThrottled(2));
     }
 
+    [Theory]
+    [InlineData(true, true, false)]
+    [InlineData(false, true, false)]
+    [InlineData(true, false, false)] // a parked read
+    [InlineData(false, false, true)]
+    public void Dropped_messages_parked_reads_and_idle_time_make_nobody_busy(bool isRead, bool isDropped, bool isIdle)
+    {
+        var answered = Make.Id(isDropped ? 2 : 1);
+        _shares.SetIdle(isIdle);
+        _shares.OnAsked(Make.Id(1), isRead);
+        _time.Advance(4000 * Millisecond);
+        if (isDropped)
+            _shares.OnAsked(answered, isRead);
+        _shares.OnAnswered(answered, Now);
+
+        Assert.False(_shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+    }
+
     [Fact]
     public void A_debt_holds_nobody_back_once_the_busy_client_has_left()
     {
