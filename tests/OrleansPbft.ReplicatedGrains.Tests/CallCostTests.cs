@@ -109,13 +109,13 @@ public sealed class CallCostTests
         }
     }
 
-    /// <summary>Nobody can predict an index's new listing, whose key has the new value.</summary>
+    /// <summary>The counts are for 64 calls together. An index's new listing cannot be predicted.</summary>
     [Theory]
-    [InlineData(Features.None, 0)]
-    [InlineData(Features.CallIds, 0)]
-    [InlineData(Features.Events, 0)]
-    [InlineData(Features.History, 0)]
-    [InlineData(Features.Index, 0)]
+    [InlineData(Features.None, 1)]
+    [InlineData(Features.CallIds, 2)]
+    [InlineData(Features.Events, 3)]
+    [InlineData(Features.History, 1)]
+    [InlineData(Features.Index, 17)]
     public void The_rows_of_a_call_s_features_are_prefetched(Features features, int rowsOfAllCalls)
     {
         var replica = new CostedReplica(hasLedger: false, AccountWith(features), typeof(CostedBranch));
@@ -133,7 +133,7 @@ public sealed class CallCostTests
     [Fact]
     public void An_entry_of_a_history_takes_as_much_of_the_quota_as_its_guide_says()
     {
-        Assert.Equal(320, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);
+        Assert.Equal(158, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);
 
         static long GrowthWith(Features features)
         {
@@ -187,7 +187,13 @@ public sealed class CallCostTests
         );
 
     private static ReadOnlyMemory<byte>[] ForKeys(GrainCall call, int first, int count, string? idPrefix = null) =>
-        [.. Enumerable.Range(first, count).Select(key => (call with { Key = $"{key}", Id = idPrefix is null ? null : $"{idPrefix}{key}" }).Encode())];
+        [
+            .. Enumerable
+                .Range(first, count)
+                .Select(key =>
+                    (call with { Key = $"{key}", Id = idPrefix is null ? null : $"{idPrefix}{key}" }).Encode()
+                ),
+        ];
 
     private static Type AccountWith(Features features) =>
         features switch

@@ -137,7 +137,8 @@ public sealed class CallIdTests
                 User = new($"{user}@bank", []),
             };
 
-        void RepeatLast(int width) => GrainClient.ValueOf(grains.Submit(Client, CallAs("eve", "199", width).Encode())[0]);
+        void RepeatLast(int width) =>
+            GrainClient.ValueOf(grains.Submit(Client, CallAs("eve", "199", width).Encode())[0]);
 
         string DrawAs(string user, string id, int width = 100_000) =>
             ServiceJson.Decode<string>(grains.Call(CallAs(user, id, width), Client).Data.Span).Trim();

@@ -59,12 +59,7 @@ internal sealed class CostedReplica
     public void Prefetch(ReadOnlyMemory<byte>[] operations)
     {
         var service = (IPrefetchedService)_state.Services[0];
-        foreach (
-            var keys in service.PredictKeys(
-                operations.Select(static bytes => (Caller, bytes)),
-                _state.Caches[0]
-            )
-        )
+        foreach (var keys in service.PredictKeys(operations.Select(static bytes => (Caller, bytes)), _state.Caches[0]))
             _state.Caches[0].LoadAll([.. keys], _state.Checkpoint, _state.Checkpoint.Rows);
     }
 

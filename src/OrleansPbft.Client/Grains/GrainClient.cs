@@ -88,7 +88,8 @@ internal sealed class GrainClient(IPbftClient client)
         var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
         return thrown.ClassName == typeof(PbftCallIdConflictException).FullName
                 ? new PbftCallIdConflictException(message)
-            : thrown.ClassName == typeof(PbftResultDroppedException).FullName ? new PbftResultDroppedException(message, sequence: default)
+            : thrown.ClassName == typeof(PbftResultDroppedException).FullName
+                ? new PbftResultDroppedException(message, sequence: default)
             : thrown.ClassName == typeof(PbftIndexNotReadyException).FullName ? new PbftIndexNotReadyException(message)
             : new PbftOperationException(status, message) { Details = thrown };
     }

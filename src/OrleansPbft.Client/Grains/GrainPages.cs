@@ -10,7 +10,8 @@ internal static class GrainPages
     /// <summary>Returns why a cluster could not answer with a page; null if it can, or has no grains.</summary>
     /// <param name="services">The names of the cluster's services, with commas.</param>
     public static string? FindProblem(string services, ProtocolOptions options) =>
-        options.MaxResultBytes < MinResultBytes && services.Split(',').Contains(GrainCall.Service, StringComparer.Ordinal)
+        options.MaxResultBytes < MinResultBytes
+        && services.Split(',').Contains(GrainCall.Service, StringComparer.Ordinal)
             ? $"MaxResultBytes ({options.MaxResultBytes}) must be at least {MinResultBytes} in a cluster with grains, so that a page of their data fits."
             : null;
 }

@@ -24,7 +24,10 @@ internal sealed class SlowUsers
     /// <summary>The usual latency follows a faster request at once, and slower requests over about this many.</summary>
     private const int Smoothing = 32;
 
-    private readonly Dictionary<int, (bool IsIsolated, Instant PaidAt, Instant RestsUntil, Instant DelayEnded)> _suspects = [];
+    private readonly Dictionary<
+        int,
+        (bool IsIsolated, Instant PaidAt, Instant RestsUntil, Instant DelayEnded)
+    > _suspects = [];
     private TimeSpan? _usualLatency;
     private (int User, Instant ActiveUntil) _latest;
     private Instant _previousActiveUntil; // of the latest user other than that

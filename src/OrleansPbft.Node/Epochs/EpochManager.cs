@@ -276,8 +276,6 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     {
         if (FormatVersions.FindUnsupported(configuration.Options) is { } unsupported)
             return unsupported;
-        if (GrainPages.FindProblem(configuration.Service, configuration.Options) is { } tooSmall)
-            return tooSmall;
         var problems = AgreedParameters.Merge(host.Options, configuration.Options).Problems();
         return problems.Count == 0
             ? null

@@ -42,7 +42,8 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 
     public void OnIterationEnded()
     {
-        var isIdle = ((IReplicaState)replica).RunningJob is null && replica.FindAccepted(replica.LastExecuted.Next) is null;
+        var isIdle =
+            ((IReplicaState)replica).RunningJob is null && replica.FindAccepted(replica.LastExecuted.Next) is null;
         if (isIdle != _isIdle)
             shares.SetIdle(_isIdle = isIdle);
     }

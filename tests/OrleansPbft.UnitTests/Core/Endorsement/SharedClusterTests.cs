@@ -47,17 +47,16 @@ public sealed class SharedClusterTests : DraftTestBase
     /// <summary>Returns each client's requests a second and median latency, after the bursts are used up.</summary>
     private static (double Rate, TimeSpan Median)[] Run(params Load[] loads)
     {
-        const int Seconds = 14;
+        var (warmUp, measured) = loads.Length == 1 ? (1, 4) : (8, 28); // a lone client has an even pace
         using var cluster = NewCluster(seed: 4);
         cluster.TimingOf = (_, client) =>
             new(TimeSpan.FromMilliseconds(loads[client].Milliseconds), Calls: loads[client].Calls);
         var latencies = Array.ConvertAll(loads, static _ => new List<TimeSpan>());
         for (var client = 0; client < loads.Length; client++)
             Call(client);
-        var start = PassWholeTurns(seconds: 8);
+        var start = PassWholeTurns(warmUp);
         Array.ForEach(latencies, static list => list.Clear());
-        var period = PassWholeTurns(Seconds).Since(start);
-        Console.Error.WriteLine($"DIAG {string.Join(",", loads.AsEnumerable())} {period} {string.Join(",", latencies.Select(l => $"{l.Count}={l.Count / period.TotalSeconds:F4}"))} {string.Join(" ", latencies[0].Take(14).Select(t => (int)t.TotalMilliseconds))}");
+        var period = PassWholeTurns(measured).Since(start);
         return Array.ConvertAll(latencies, list =>
             (list.Count / period.TotalSeconds, list.Order().ElementAt(list.Count / 2))
         );
