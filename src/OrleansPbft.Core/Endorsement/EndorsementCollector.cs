@@ -136,8 +136,10 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         }
         else if (IsPartial && Now >= _askAllAt)
         {
-            // A peer is not to blame while our own trial takes as long.
-            _rotation.OnFailed(HasEndorsed(Self) ? Awaited : ReplicaSet.Empty, Now.Since(_draftedAt));
+            // While our own trial takes as long, the choice was not wrong. Asking all for the next drafts too would only
+            // add to an overload, and so prolong it.
+            if (HasEndorsed(Self))
+                _rotation.OnFailed(Awaited, Now.Since(_draftedAt));
             Send(draft, _unasked);
             _unasked = ReplicaSet.Empty;
         }

@@ -10,17 +10,22 @@ internal readonly record struct TurnTime(TimeSpan Total, TimeSpan LongCalls);
 /// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
 /// <see cref="Stop"/>.
 /// </summary>
-internal sealed class JobStopwatch(TimeProvider time, bool isRead) : ICallMonitor
+/// <param name="pauses">
+/// For how long in all the garbage collector has stopped the process. A pause makes no call long, because it hits any
+/// call, and another at each replica.
+/// </param>
+internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan>? pauses = null) : ICallMonitor
 {
     /// <summary>A smaller read is probably a caller's own bundle, which is of use only as a whole.</summary>
     private const int MinReadCalls = 4;
 
-    private readonly Lock _gate = new(); // guards the next five fields, which the job's thread may read without it
+    private readonly Lock _gate = new(); // guards the next six fields, which the job's thread may read without it
     private Dictionary<RequestId, TurnTime> _times = [];
     private RequestId? _running;
     private TurnTime _finished; // of the running request's earlier calls
     private TimeSpan _longest; // of those calls
     private long _callBegan;
+    private TimeSpan _pausedBeforeCall;
 
     private long? _jobBegan;
     private int _calls;
@@ -35,7 +40,7 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead) : ICallMonito
     /// does not count, because that call may have met a pause or the compiler.
     /// </remarks>
     public bool IsTurnOver =>
-        (_hasSeveralCallers && CallTime >= TimeLimits.LongCall)
+        (_hasSeveralCallers && IsLong(CallTime))
         || (
             isRead
             && _calls >= MinReadCalls
@@ -44,6 +49,8 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead) : ICallMonito
         );
 
     private TimeSpan CallTime => time.GetElapsedTime(_callBegan);
+
+    private TimeSpan Paused => pauses?.Invoke() ?? TimeSpan.Zero;
 
     public void OnRequest(RequestId request)
     {
@@ -81,10 +88,13 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead) : ICallMonito
     {
         var now = time.GetTimestamp();
         var took = time.GetElapsedTime(_callBegan, now);
-        _finished = new(_finished.Total + took, _finished.LongCalls + (took >= TimeLimits.LongCall ? took : default));
+        _finished = new(_finished.Total + took, _finished.LongCalls + (IsLong(took) ? took : default));
         _longest = TimeSpans.Max(_longest, took);
         _callBegan = now;
+        _pausedBeforeCall = Paused;
     }
+
+    private bool IsLong(TimeSpan callTime) => callTime - (Paused - _pausedBeforeCall) >= TimeLimits.LongCall;
 
     private void SwitchTo(RequestId? next)
     {

@@ -195,7 +195,11 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public void Start(ServiceJob job)
     {
-        var stopwatch = new JobStopwatch(_time, isRead: job is ReadJob);
+        var stopwatch = new JobStopwatch(
+            _time,
+            isRead: job is ReadJob,
+            pauses: _time == TimeProvider.System ? GC.GetTotalPauseDuration : null
+        );
         if (context.ServiceThread is { } host)
         {
             host.Start(job, stopwatch, OnEnded);

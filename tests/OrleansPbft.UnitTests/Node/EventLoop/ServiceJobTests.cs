@@ -206,15 +206,23 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData("ann", 50, false)]
     [InlineData("bob", 30, false)]
     [InlineData("bob", 50, true)]
-    public void A_long_call_ends_only_a_request_of_several_users(string second, int milliseconds, bool ends)
+    [InlineData("bob", 50, false, 20)]
+    public void A_long_call_ends_only_a_request_of_several_users(
+        string second,
+        int milliseconds,
+        bool ends,
+        int pause = 0
+    )
     {
-        var stopwatch = new JobStopwatch(_time, isRead: false);
+        var paused = TimeSpan.Zero;
+        var stopwatch = new JobStopwatch(_time, isRead: false, () => paused);
         stopwatch.OnRequest(Make.Id(1));
         foreach (var user in (string[])["ann", second])
         {
             stopwatch.OnOperation(0);
             stopwatch.OnCall(new("A.Report", "", Make.Client(1), user));
             _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
+            paused += TimeSpan.FromMilliseconds(pause);
         }
 
         Assert.Equal(ends, stopwatch.IsTurnOver);
