@@ -87,7 +87,9 @@ internal sealed class ProbedSilo(
         return primary == 0;
     }
 
-    public bool HasScheduledWork() => reminders.Next.Due != Instant.Never;
+    /// <summary>True if scheduled work is due soon. The expiry of call ids is scheduled for a much later time.</summary>
+    public bool HasScheduledWork() =>
+        reminders.Next.Due < new Instant(DateTimeOffset.UtcNow.AddSeconds(10).ToUnixTimeMilliseconds() * 1000);
 
     public StepReport TakeLongestStep()
     {
