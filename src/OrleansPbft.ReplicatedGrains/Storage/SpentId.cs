@@ -1,5 +1,4 @@
 using MessagePack;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
