@@ -16,12 +16,15 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(10);
 
     /// <summary>The silos compile their hot code during this time.</summary>
-    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(20);
+    private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(60);
 
-    /// <summary>An attack runs this long before the throughput counts, to use up the credit of a quiet sender.</summary>
+    /// <summary>
+    /// An attack runs this long before the throughput counts, to use up the credit of a quiet sender. So does a pause, to
+    /// let the silos finish the work that an attack has left.
+    /// </summary>
     private static readonly TimeSpan Lead = TimeSpan.FromSeconds(0.5);
 
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(0.5);
+    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
     private readonly Queue<double> _baselines = [];
 
@@ -84,7 +87,7 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
         await federation.ForgiveDebtsUntilAsync(attacking);
         var executed = await attacking;
         await federation.WaitForScheduledWorkAsync();
-        CallerReport[] reports = [lead, during, await callers.AskAsync<CallerReport>()];
+        CallerReport[] reports = [lead, during, await callers.AskAsync<CallerReport>(), await MeasureAsync(Lead)];
         var step = await federation.TakeLongestStepAsync();
         var after = await MeasureAsync(Pause);
         _baselines.Dequeue();

@@ -22,7 +22,7 @@ var folder = new Option<string>("--folder")
 var seconds = new Option<int>("--seconds")
 {
     Description = "How long each attack is measured at least.",
-    DefaultValueFactory = _ => 2,
+    DefaultValueFactory = _ => 5,
 };
 var callers = new Option<int>("--callers")
 {

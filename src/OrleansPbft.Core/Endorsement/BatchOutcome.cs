@@ -52,6 +52,15 @@ internal sealed record BatchOutcome(
             : null;
     }
 
+    /// <summary>Sums the sizes of the outcomes from one position up to another, which may be beyond the last.</summary>
+    public int SumBytes(int start, int end)
+    {
+        var bytes = 0;
+        for (var position = start; position < Math.Min(end, Outcomes.Length); position++)
+            bytes += Outcomes[position].Length;
+        return bytes;
+    }
+
     /// <summary>Returns true if a batch has no outcome, or if its endorsements prove the outcome.</summary>
     /// <remarks>
     /// This needs no state, so a replica that lags can still vote. Grain calls without an outcome are not executed, so

@@ -52,10 +52,9 @@ internal sealed class Batch
         List<int> sizes = [];
         for (var position = 0; position < outcomes.Length && sizes.Count < Requests.Length; )
         {
-            var end = Math.Min(outcomes.Length, position + Requests[sizes.Count].Operations.Length);
-            sizes.Add(0);
-            while (position < end)
-                sizes[^1] += outcomes[position++].Length;
+            var end = position + Requests[sizes.Count].Operations.Length;
+            sizes.Add(Outcome!.SumBytes(position, end));
+            position = end;
         }
 
         return sizes;

@@ -26,8 +26,9 @@ internal interface IReplicaScheduler
     /// <summary>Returns true while a client has exceeded its share of the time.</summary>
     bool IsThrottled(ClientId client) => false;
 
-    /// <summary>The request that is being executed has a call without an agreed outcome, which has ended its batch.</summary>
-    void OnRequestFailed() { }
+    /// <summary>Describes the agreed outcomes of the request that is being executed.</summary>
+    /// <param name="hasFailed">True if one of its calls has no agreed outcome, and has ended the batch.</param>
+    void OnApplying(int outcomeBytes, bool hasFailed) { }
 
     /// <summary>Returns false if the next batch must wait for a later step, because messages need to leave first.</summary>
     bool TryBeginBatch();

@@ -573,11 +573,12 @@ internal sealed class ReplicatedState
             if (reply is null && (Endorsed.Includes(request) ? calls.IsSettled(context.Position) : HasRoomFor(request)))
             {
                 using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
-                if (
-                    agreed is { FailsNext: true }
-                    && agreed.Outcomes.Length < context.Position + request.Operations.Length
-                )
-                    scheduler.OnRequestFailed();
+                var end = context.Position + request.Operations.Length;
+                if (agreed is not null && Endorsed.Includes(request))
+                    scheduler.OnApplying(
+                        agreed.SumBytes(context.Position, end),
+                        agreed.FailsNext && agreed.Outcomes.Length < end
+                    );
                 reply = RequestAdmission.ReplyOf(request, Execute(batch, request, context, calls), view, self);
             }
 

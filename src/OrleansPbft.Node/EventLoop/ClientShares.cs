@@ -27,6 +27,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     private ShareGroup _all = new();
     private ClientAccount _scheduled = new(client: default, organisation: new());
     private TimeSpan _stalled;
+    private Instant _listensUntil = Instant.Never;
     private TimeSpan _idle; // before _idleSince
     private Instant? _idleSince; // on the listening clock
     private int _pruneAt = MinPruned;
@@ -92,7 +93,21 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     public void OnStalled(TimeSpan duration)
     {
         lock (_gate)
-            _stalled += duration;
+            _stalled += clock.Now < _listensUntil ? duration : TimeSpan.Zero;
+    }
+
+    /// <summary>
+    /// Notes whether the replica, as a backup, now begins to wait for a batch. Requests queue up unseen at the primary
+    /// meanwhile, so only the beginning of a long wait makes their clients seem slow.
+    /// </summary>
+    public void OnNextBatch(bool isAwaited)
+    {
+        lock (_gate)
+        {
+            var now = clock.Now;
+            _stalled += now.Since(Instant.Min(now, _listensUntil));
+            _listensUntil = isAwaited ? now.Plus(TimeLimits.LongCall) : Instant.Never;
+        }
     }
 
     /// <summary>Charges a client for work that has just ended.</summary>
@@ -152,7 +167,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
 
     private ShareTime TimeAt(Instant now)
     {
-        var listening = now.Plus(-_stalled);
+        var listening = Instant.Min(now, _listensUntil).Plus(-_stalled);
         return new(now, listening, _idle + listening.Since(_idleSince ?? listening));
     }
 

@@ -13,7 +13,10 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
-    private bool _isIdle;
+    private SequenceNumber? _awaited;
+
+    /// <summary>True if the replica had neither a job nor a batch under way after its last iteration.</summary>
+    public bool IsIdle { get; private set; }
 
     public void OnStepping(in Input input)
     {
@@ -40,12 +43,16 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
             shares.OnAnswered(new(effect.ReadReplyMessage.Client, default, effect.ReadReplyMessage.Number), now);
     }
 
-    public void OnIterationEnded()
+    public void OnIterationEnded(bool isPrimary)
     {
-        var isIdle =
-            ((IReplicaState)replica).RunningJob is null && replica.FindAccepted(replica.LastExecuted.Next) is null;
-        if (isIdle != _isIdle)
-            shares.SetIdle(_isIdle = isIdle);
+        var next = replica.LastExecuted.Next;
+        var hasBatch = replica.FindAccepted(next) is not null;
+        SequenceNumber? awaited = hasBatch && !isPrimary ? next : null;
+        if (awaited != _awaited)
+            shares.OnNextBatch((_awaited = awaited) is not null);
+        var isIdle = !hasBatch && ((IReplicaState)replica).RunningJob is null;
+        if (isIdle != IsIdle)
+            shares.SetIdle(IsIdle = isIdle);
     }
 
     /// <summary>Begins, renews and shortens the pauses of clients, before the leader's round at the same time.</summary>

@@ -18,8 +18,9 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     private long _rounds; // under this appointment
     private Instant _mayReplaceAt;
     private Instant _tickAt = Instant.Never;
-    private bool _isPrimary;
     private bool _wasPrimary; // in the last round
+
+    public bool IsPrimary { get; private set; }
 
     /// <summary>When the leader has a time-out, or when a lost leader is replaced.</summary>
     public Instant WakeAt => _appointment is null ? _mayReplaceAt : _tickAt;
@@ -47,7 +48,7 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     public void Add(in LeaderInput input)
     {
         if (input.Kind == LeaderInputKind.Update)
-            _isPrimary = input.Update.IsPrimary;
+            IsPrimary = input.Update.IsPrimary;
         _inputs.Add(input);
     }
 
@@ -60,19 +61,19 @@ internal sealed class LeaderSupervisor(Replica replica, LoopContext context)
     {
         // The leader answers a tick with the time of its next time-out, so _tickAt can be cleared here. A replica that
         // has just become the primary sends a tick too, because ticks were dropped while it was a backup.
-        if (now >= _tickAt || _isPrimary != _wasPrimary)
+        if (now >= _tickAt || IsPrimary != _wasPrimary)
         {
             _tickAt = Instant.Never;
             _inputs.Add(LeaderInput.Tick);
         }
 
         LeaderRound? round = null;
-        if ((_isPrimary || _wasPrimary) && _appointment is not null && _inputs.Count > 0)
+        if ((IsPrimary || _wasPrimary) && _appointment is not null && _inputs.Count > 0)
         {
             // Every round repeats the wall time, because a leader that has lost its state would propose without it.
             _inputs.Add(LeaderInput.WallClock(wallTime));
             round = new(_appointment, now, [.. _inputs]);
-            _wasPrimary = _isPrimary;
+            _wasPrimary = IsPrimary;
         }
 
         _inputs.Clear();

@@ -57,9 +57,13 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private Dictionary<RequestId, TurnTime> _trialTimes = []; // of the last trial, and not charged yet
     private Workload _current;
     private long _switchedAt;
-    private bool _hasRequestFailed;
+    private (int Bytes, bool HasFailed) _outcomes; // of the current request
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
+
+    // A round lasts from the end of the last batch, or of the replica's idleness, to the end of the next batch.
+    private long _roundBegan = context.Clock.Time.GetTimestamp();
+    private TimeSpan _accounted; // the part of the round that belongs to particular requests and reads
 
     // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
     private TimeSpan _overhead;
@@ -81,8 +85,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
 
-    public void BeginIteration()
+    public void BeginIteration(bool wasIdle)
     {
+        if (wasIdle)
+            BeginRound();
         _began = _switchedAt = _time.GetTimestamp();
         _current = default;
         _batches = 0;
@@ -149,6 +155,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     public IterationCost EndIteration(int effects)
     {
         SwitchTo(default);
+        if (_batches > 0)
+            BeginRound();
         foreach (var (account, caused) in _causes)
             shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / Math.Max(1, effects));
         _overhead += _spent[(int)WorkloadKind.Batch] + _spent[(int)WorkloadKind.Checkpoint];
@@ -187,7 +195,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsDebugged => context.ServiceThread?.IsDebugged == true;
 
-    public void OnRequestFailed() => _hasRequestFailed = true;
+    public void OnApplying(int outcomeBytes, bool hasFailed) => _outcomes = (outcomeBytes, hasFailed);
 
     public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
 
@@ -256,6 +264,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (ended.Job is not ReadJob job)
         {
             _trialTimes = ended.Times;
+            foreach (var took in ended.Times.Values)
+                _accounted += took.Total;
             return;
         }
 
@@ -275,6 +285,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </remarks>
     private void ChargeRead(ClientId client, TurnTime took, long bytes)
     {
+        _accounted += took.Total;
         var excess = TimeSpans.Max(TimeSpan.Zero, took.Total - TimeLimits.ThinkTime);
         shares.Clients.Charge(client, new(took.Total, excess + TimeShares.CostOfBytes(bytes), took.LongCalls));
     }
@@ -285,26 +296,40 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var client = request.Id.Client;
         NoteCost(Account.Of(client), _requestTime);
         _trialTimes.Remove(request.Id, out var trial);
-        if (_hasRequestFailed)
+        if (_outcomes.HasFailed)
             trial = trial with { LongCalls = trial.Total };
-        // If f + 1 replicas have ended a trial differently, the other replicas try the draft after them.
-        if (_hasRequestFailed || trial.Total >= TimeLimits.TrialSlice)
-            trial = trial with { Total = 2 * trial.Total };
-        _hasRequestFailed = false;
+        var ordering = TimeShares.CostOfOrdering(request, _outcomes.Bytes);
+        _accounted += _requestTime;
         var execution = _requestTime + trial.Total;
         _execution += execution;
         var cost = new ClientCost(
-            execution,
-            SurchargeFor(execution),
+            execution + TakeFromRound(execution),
+            SurchargeFor(execution) + ordering,
             trial.LongCalls + TurnOnLoop(_requestTime).LongCalls
         );
-        _requestTime = TimeSpan.Zero;
+        (_requestTime, _outcomes) = (default, default);
         if (kind == WorkloadKind.ScheduledWork && !shares.Clients.ChargeScheduledWork(cost))
-            cost = default;
+            cost = new(TimeSpan.Zero, TimeShares.CostOfOrdering(request));
         _causes.Add((Account.Of(client), Effects: 1)); // the reply
-        cost = cost with { Surcharge = cost.Surcharge + TimeShares.CostOfOrdering(request) };
         if (shares.Clients.Charge(client, cost) > TimeSpan.Zero)
             Overdrawn.Add(client);
+    }
+
+    private void BeginRound() => (_roundBegan, _accounted) = (_time.GetTimestamp(), TimeSpan.Zero);
+
+    /// <summary>Returns a request's part of the time in which its batch has waited for other replicas or for the disk.</summary>
+    /// <remarks>
+    /// That part is at most the request's own time. So it covers slower replicas, and those that try a draft after the
+    /// others, but neither a slow network nor a faulty primary can make a cheap request costly.
+    /// </remarks>
+    private TimeSpan TakeFromRound(TimeSpan execution)
+    {
+        var part = TimeSpans.Min(
+            execution,
+            TimeSpans.Max(TimeSpan.Zero, _time.GetElapsedTime(_roundBegan) - _accounted)
+        );
+        _accounted += part;
+        return part;
     }
 
     /// <remarks>

@@ -6,8 +6,7 @@ namespace OrleansPbft.Node;
 internal abstract class Shareholder
 {
     /// <summary>All work beside other busy members. Its times are those of the group's virtual clock.</summary>
-    public TimeShare Work { get; } =
-        new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle, maxLag: TimeLimits.ClientActivity);
+    public TimeShare Work { get; } = new(TimeLimits.RequestBurst, TimeLimits.ClientThrottle);
 
     public TimeShare LongCalls { get; } = new(TimeLimits.LongCallBurst, TimeLimits.ClientThrottle);
 
@@ -29,7 +28,7 @@ internal abstract class Shareholder
 internal sealed class ShareGroup : Shareholder
 {
     /// <summary>
-    /// The share that a member may always have. It is below a half, because the rounds of agreement take time too.
+    /// The share that a member may always have. It is below a half, because some of its cost cannot be measured.
     /// </summary>
     public const double Fraction = 0.4;
 
@@ -43,6 +42,7 @@ internal sealed class ShareGroup : Shareholder
     private readonly List<Shareholder> _callers = []; // the most recent last
     private readonly List<Shareholder> _busy = []; // those that owe least; some may no longer be busy
     private TimeSpan _virtualLead; // of the virtual clock over the real one
+    private Instant _allPaidAt; // on the virtual clock
 
     public override TimeSpan PatienceAt(in ShareTime time) =>
         FindBusy(except: null, time)?.PatienceAt(time) ?? TimeSpan.Zero;
@@ -82,13 +82,25 @@ internal sealed class ShareGroup : Shareholder
         Instant RankOf(Shareholder other) => other.IsBusy(time) ? other.Work.ThrottledUntil : Instant.Never;
     }
 
-    /// <summary>Charges for work that has just ended. Returns false if it is free, because no other member is busy.</summary>
+    /// <summary>Charges for work that has just ended. Returns false if no other member is busy.</summary>
+    /// <remarks>
+    /// A lone member's work does not add up, but it owes its last turn. A replica may learn only after a long turn that
+    /// others were waiting elsewhere.
+    /// </remarks>
     public bool TryCharge(Shareholder member, in ClientCost cost, int weight, in ShareTime time)
     {
-        if (FindBusy(member, time) is not { } rival)
-            return false;
         var virtualNow = time.Now.Plus(_virtualLead);
-        member.Work.Charge(virtualNow, cost.Time, Fraction, (weight * (cost.Time + cost.Surcharge)) - cost.Time);
+        var surcharge = (weight * (cost.Time + cost.Surcharge)) - cost.Time;
+        if (FindBusy(member, time) is not { } rival)
+        {
+            member.Work.ChargeAtLeast(virtualNow, cost.Time, Fraction, surcharge);
+            return false;
+        }
+
+        // A member may catch up only with a member that is ahead of the clock. Otherwise it could save up for a burst.
+        var maxLag = _allPaidAt > virtualNow.Plus(-cost.Time) ? TimeLimits.ClientActivity : TimeSpan.Zero;
+        member.Work.Charge(virtualNow, cost.Time, Fraction, surcharge, maxLag);
+        _allPaidAt = Instant.Max(_allPaidAt, member.Work.ThrottledUntil);
         var least = member.IsBusy(time)
             ? Instant.Min(member.Work.ThrottledUntil, rival.Work.ThrottledUntil)
             : rival.Work.ThrottledUntil;

@@ -15,19 +15,27 @@ namespace OrleansPbft.Node;
 /// The longest wait that one charge usually causes. The limit is needed because a pause of the whole process is
 /// measured as part of some party's work.
 /// </param>
-/// <param name="maxLag">
-/// How far a party may fall behind and still catch up, as after the long turns of others. A party that is further behind
-/// was idle, and has only its burst.
-/// </param>
-internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait, TimeSpan maxLag = default)
+internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
+    private static readonly Instant LongAgo = new(long.MinValue / 2);
+
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
-    public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);
+    public Instant ThrottledUntil { get; private set; } = LongAgo;
 
     /// <summary>Charges for work that has just ended.</summary>
     /// <param name="fraction">How much of the node's time the party may have in the long run, above 0 and up to 1.</param>
     /// <param name="surcharge">An additional cost that the work causes later, or on other machines.</param>
-    public void Charge(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge = default)
+    /// <param name="maxLag">
+    /// How far the party may have fallen behind and still catch up, as after the long turns of others. A party that is
+    /// further behind was idle, and has only its burst.
+    /// </param>
+    public void Charge(
+        Instant now,
+        TimeSpan cost,
+        double fraction,
+        TimeSpan surcharge = default,
+        TimeSpan maxLag = default
+    )
     {
         var ofIdleParty = now.Plus(-cost - (burst / fraction));
         var paidUntil = ThrottledUntil.Plus(maxLag) < ofIdleParty ? ofIdleParty : ThrottledUntil;
@@ -39,5 +47,13 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait, TimeSpan maxLa
             now.Plus(TimeLimits.MaxThrottles * maxWait)
         );
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
+    }
+
+    /// <summary>Like <see cref="Charge"/>, but the party then owes the larger of its debt and this work, and not their sum.</summary>
+    public void ChargeAtLeast(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge)
+    {
+        (var owed, ThrottledUntil) = (ThrottledUntil, LongAgo);
+        Charge(now, cost, fraction, surcharge);
+        ThrottledUntil = Instant.Max(ThrottledUntil, owed);
     }
 }

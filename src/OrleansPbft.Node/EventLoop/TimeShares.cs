@@ -55,7 +55,7 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock, Func<Clie
     private const int MinDroppedBytes = 1024;
 
     /// <summary>
-    /// A byte of an ordered request costs this many times as much as a byte that is only received, because it is also
+    /// A byte of a request or an outcome costs this many times as much as a byte that is only received, because it is also
     /// sent in a PRE-PREPARE, hashed several times, and flushed to the journal.
     /// </summary>
     private const int OrderedByteFactor = 24;
@@ -74,7 +74,8 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock, Func<Clie
     public static TimeSpan CostOfBytes(long bytes) => new(bytes * 4 / TimeSpan.NanosecondsPerTick);
 
     /// <summary>Estimates the cost of ordering a request, excluding its execution.</summary>
-    public static TimeSpan CostOfOrdering(Request request) => OrderedByteFactor * CostOfBytes(request.Envelope.Length);
+    public static TimeSpan CostOfOrdering(Request request, int outcomeBytes = 0) =>
+        OrderedByteFactor * CostOfBytes(request.Envelope.Length + outcomeBytes);
 
     /// <summary>
     /// Charges for receiving a message for which the peer's queue had no room. Call it under the inbox's lock.

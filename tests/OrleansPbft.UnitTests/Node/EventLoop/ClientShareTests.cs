@@ -74,6 +74,31 @@ public sealed class ClientShareTests
     }
 
     [Fact]
+    public void A_lone_client_owes_a_newcomer_its_last_turn_and_no_more()
+    {
+        for (var turn = 0; turn < 10; turn++)
+        {
+            _time.Advance(500 * Millisecond);
+            _shares.Charge(Make.Client(2), new(500 * Millisecond));
+        }
+
+        Call(times: 490);
+        Assert.True(IsThrottled(2));
+        Call(times: 20);
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
+    public void A_client_cannot_save_up_for_a_burst()
+    {
+        Call(times: 50);
+        _shares.Charge(Make.Client(2), new(Millisecond));
+        Call(times: 2000);
+
+        Assert.True(_shares.Charge(Make.Client(2), new(500 * Millisecond)) > TimeSpan.Zero);
+    }
+
+    [Fact]
     public void Two_clients_that_have_shared_a_replica_owe_a_newcomer_nothing()
     {
         for (var turn = 0; turn < 1000; turn++)

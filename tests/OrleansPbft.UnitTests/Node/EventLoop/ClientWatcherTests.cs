@@ -31,7 +31,7 @@ public sealed class ClientWatcherTests : DraftTestBase
         watcher.OnStepping(input);
         replica.Step(input);
         watcher.OnStepped(input);
-        watcher.OnIterationEnded();
+        watcher.OnIterationEnded(isPrimary: true);
         time.Advance(2 * TimeLimits.Turn);
 
         Assert.Equal(isBusy, shares.Charge(Make.Client(2), new(TimeLimits.TrialSlice)) > TimeSpan.Zero);

@@ -46,6 +46,26 @@ public sealed class ServiceJobTests : IDisposable
         Assert.False(IsThrottled(1));
     }
 
+    [Theory]
+    [InlineData(4, 0, false)]
+    [InlineData(4, 1000, true)]
+    [InlineData(1, 1000, false)]
+    public void The_wait_for_other_replicas_at_most_doubles_what_a_request_costs(int calls, int waited, bool yields)
+    {
+        for (var number = 1; number <= 30; number++, _time.Advance(TimeSpan.FromMilliseconds(1)))
+        {
+            Clients.OnAsked(Make.Id(number), isRead: false);
+            Clients.OnAnswered(Make.Id(number), new HostClock(_time).Now);
+        }
+
+        // The busy client's next request waits at the primary, so this backup hears nothing of it.
+        Try(Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", calls)]));
+        _time.Advance(TimeSpan.FromMilliseconds(waited));
+        Commit(accepted: calls);
+
+        Assert.Equal(yields, IsThrottled(2));
+    }
+
     [Fact]
     public void A_primary_cannot_get_a_client_throttled_by_having_its_request_tried_again_and_again()
     {
