@@ -30,8 +30,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
-    /// usually call again at once. Without the pause, the first new call would be sent alone. Also true after
-    /// <see cref="Pause"/>.
+    /// usually call again at once. Without the pause, the first new call would be sent alone.
     /// </summary>
     public bool IsPaused { get; private set; }
 
@@ -133,14 +132,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
         if (_calls.CountOf(calls[ran - 1].User) > 0)
             _calls.EndTurn(calls[ran - 1].User);
         AdjustSize(calls.Length, outcome);
-        if (calls.Length > 1)
-            Pause();
-    }
-
-    /// <summary>Holds calls back until the thread pool has begun the work that is in its queue now.</summary>
-    public void Pause()
-    {
-        if (IsPaused)
+        if (IsPaused || calls.Length == 1)
             return;
         IsPaused = true;
         ResumeAfter(MaxYields);
