@@ -76,6 +76,10 @@ public sealed class StorageTests : IDisposable
     [InlineData("{")]
     [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":""}""")]
     [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":"a","user":{"name":null,"roles":[]}}""")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":null}""")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a"}}""")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a","roles":[[]]}}""")]
+    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a","name":"b","roles":[]}}""")]
     public void The_prefetch_skips_tokens_oversized_keys_and_the_sender_of_a_malformed_call(string malformed)
     {
         (ClientId, ReadOnlyMemory<byte>)[] operations =

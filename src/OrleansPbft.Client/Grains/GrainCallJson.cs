@@ -59,7 +59,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             else if (!hasId && reader.ValueTextEquals("id"u8))
                 (id, hasId) = (NextString(ref reader), true);
             else if (user is null && reader.ValueTextEquals("user"u8))
-                Require((user = JsonSerializer.Deserialize<GrainUser>(ref reader, ServiceJson.Options)) is not null);
+                user = NextUser(ref reader);
             else
                 throw new JsonException("A name in a call is unknown, or there twice.");
         }
@@ -113,6 +113,37 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
     {
         Require(reader.Read() && reader.TokenType is JsonTokenType.String or JsonTokenType.Null);
         return reader.GetString();
+    }
+
+    private static GrainUser NextUser(ref Utf8JsonReader reader)
+    {
+        Require(reader.Read() && reader.TokenType == JsonTokenType.StartObject);
+        string? name = null;
+        string[]? roles = null;
+        while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
+        {
+            if (name is null && reader.ValueTextEquals("name"u8))
+                Require((name = NextString(ref reader)) is not null);
+            else if (roles is null && reader.ValueTextEquals("roles"u8))
+                roles = NextRoles(ref reader);
+            else
+                throw new JsonException("A name in a user is unknown, or there twice.");
+        }
+
+        return name is null || roles is null ? throw new JsonException("A user needs name and roles.") : new(name, roles);
+    }
+
+    private static string[] NextRoles(ref Utf8JsonReader reader)
+    {
+        Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
+        List<string> roles = [];
+        while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
+        {
+            Require(reader.TokenType is JsonTokenType.String or JsonTokenType.Null);
+            roles.Add(reader.GetString()!); // no grant has a null, so that role is ignored
+        }
+
+        return [.. roles];
     }
 
     private static GrainArgument[] NextArguments(ref Utf8JsonReader reader, ReadOnlySpan<byte> json)

@@ -57,7 +57,8 @@ internal readonly record struct CallOutcome(
     }
 
     /// <summary>Computes the written rows. The table must be as it was when the call was tried.</summary>
-    public RowChange[] Expand(TableBuffer table)
+    /// <param name="value">A buffer for one value at a time.</param>
+    public RowChange[] Expand(TableBuffer table, ArrayBufferWriter<byte> value)
     {
         var changes = new RowChange[Writes.Count];
         for (var i = 0; i < changes.Length; i++)
@@ -67,7 +68,6 @@ internal readonly record struct CallOutcome(
         }
 
         using var source = new DeltaSource(changes);
-        var value = new ArrayBufferWriter<byte>();
         for (var i = 0; i < changes.Length; i++)
         {
             var (key, version, delta, _) = Writes[i];

@@ -84,7 +84,7 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
         var shift = replaced.Start.GetOffset(old.Length); // from the value to the source, as of the last match
         var shiftAtEnd = replaced.End.GetOffset(old.Length) - value.Length;
         var written = 0;
-        var isSearched = value.Length >= MinSearchedBytes && !IsSmallEdit(old[replaced], value);
+        var isSearched = value.Length >= MinSearchedBytes && !IsSmallEdit(old[replaced], value) && !IsSmallAppend(old[replaced], value);
         var mayMatch = (isSearched ? old : old[replaced]).Length >= MinMatch;
         for (var at = 0; mayMatch && at + MinMatch <= value.Length; )
         {
@@ -119,6 +119,12 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
     /// </summary>
     private static bool IsSmallEdit(ReadOnlySpan<byte> before, ReadOnlySpan<byte> after) =>
         before.EndsWith(after[Math.Min(after.Length, before.CommonPrefixLength(after) + BlockBytes)..]);
+
+    /// <summary>Returns true if a short tail was added, and otherwise only the first block, with a list's count, differs.</summary>
+    private static bool IsSmallAppend(ReadOnlySpan<byte> before, ReadOnlySpan<byte> after) =>
+        before.Length > BlockBytes
+        && after.Length - before.Length < MinSearchedBytes
+        && after[BlockBytes..].StartsWith(before[BlockBytes..]);
 
     private static int[] IndexBlocks(ReadOnlySpan<byte> source)
     {
@@ -158,7 +164,9 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
     {
         public Match OrLonger(ReadOnlySpan<byte> source, int offset, ReadOnlySpan<byte> wanted)
         {
-            var length = offset >= 0 && offset < source.Length ? source[offset..].CommonPrefixLength(wanted) : 0;
+            if (offset < 0 || offset >= source.Length || source[offset] != wanted[0])
+                return this;
+            var length = source[offset..].CommonPrefixLength(wanted);
             return length > Length ? new(offset, length) : this;
         }
     }

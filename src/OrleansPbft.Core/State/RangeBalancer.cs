@@ -28,7 +28,7 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
         {
             if (growth <= 0 && range.Weight <= 2 * limit)
                 break;
-            growth -= range.Weight / 2;
+            growth -= ExcessOf(range);
             splitting.Add(range);
         }
 
@@ -72,45 +72,52 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
     private static byte[] Between(Row last, Row next) =>
         next.KeySpan[..(last.KeySpan.CommonPrefixLength(next.KeySpan) + 1)].ToArray();
 
-    /// <summary>
-    /// Cuts a range into parts of about equal weight. A range's hash is the sum of its rows' hashes
-    /// (<see cref="LtHash"/>). So the last part is not even read: its hash is the range's hash minus the hashes of the
-    /// other parts.
-    /// </summary>
-    private IEnumerable<StateRange> Split(StateRange range)
+    /// <summary>The weight that a split cuts off.</summary>
+    private long ExcessOf(StateRange range) => range.Weight - (3 * limit / 4);
+
+    /// <summary>Cuts parts of about equal weight off the end of a range, until three quarters of the limit remain.</summary>
+    /// <remarks>
+    /// A range's hash is the sum of its rows' hashes (<see cref="LtHash"/>). So the first part is not even read: its hash
+    /// is the range's hash minus the hashes of the other parts. Lists and logs grow at their ends, so most of their rows
+    /// are never hashed again.
+    /// </remarks>
+    private StateRange[] Split(StateRange range)
     {
-        var share = range.Weight / ((range.Weight / limit) + 1);
-        using var scan = rows.Scan(range.Table, range.Keys).GetEnumerator();
-        var next = ReadRow();
+        var excess = ExcessOf(range);
+        var share = excess / ((excess / limit) + 1);
+        using var scan = rows.Scan(range.Table, range.Keys, isDescending: true).GetEnumerator();
+        var previous = ReadRow();
         var rest = range;
+        Stack<StateRange> parts = [];
         while (rest.Weight > limit && rest.Count > 1)
         {
             var hash = new LtHash();
             var (count, size) = (0L, 0L);
-            Row last;
+            Row first;
             do
             {
-                last = next;
-                hash.Add(range.Table, last.Encoded);
+                first = previous;
+                hash.Add(range.Table, first.Encoded);
                 count++;
-                size += last.Size;
-                next = ReadRow();
-            } while (count + 1 < rest.Count && StateRange.WeightOf(count, size) + (next.Size / 2) <= share);
+                size += first.Size;
+                previous = ReadRow();
+            } while (count + 1 < rest.Count && StateRange.WeightOf(count, size) + (previous.Size / 2) <= share);
 
-            var border = Between(last, next);
-            yield return StateRange.Of(range.Table, new(rest.Keys.From, border), count, size, hash);
+            var border = Between(previous, first);
+            parts.Push(StateRange.Of(range.Table, new(border, rest.Keys.To), count, size, hash));
             var remaining = new LtHash(rest.Hash!.Encoded);
             remaining.Remove(hash);
             rest = StateRange.Of(
                 range.Table,
-                new(border, range.Keys.To),
+                new(range.Keys.From, border),
                 rest.Count - count,
                 rest.Size - size,
                 remaining
             );
         }
 
-        yield return rest;
+        parts.Push(rest);
+        return [.. parts];
 
         Row ReadRow() => scan.MoveNext() ? scan.Current : throw new DamagedStateException($"It is in the {range}.");
     }

@@ -1,3 +1,5 @@
+using System.Buffers;
+
 namespace OrleansPbft.Core;
 
 /// <summary>
@@ -13,6 +15,7 @@ internal sealed class RequestExecutor(
 )
 {
     private readonly OperationRunner _runner = new(options, services, onFailed);
+    private readonly ArrayBufferWriter<byte> _value = new();
     private ILedger? _ledger;
     private long? _firstLedgerIndex;
 
@@ -86,7 +89,7 @@ internal sealed class RequestExecutor(
         state.CommitTo(table);
         TriedCall? own = context.Position < calls.Own.Length ? calls.Own.Span[context.Position] : null;
         var outcome = CallOutcome.Read(calls.Outcomes[context.Position], maxRows: own is null ? int.MaxValue : 0);
-        var changes = own?.Changes ?? outcome.Expand(table);
+        var changes = own?.Changes ?? outcome.Expand(table, _value);
         foreach (var change in changes)
             table.Replace(change);
         table.Header = [.. outcome.Header.Span];

@@ -198,7 +198,7 @@ internal sealed class TableBuffer
     private sealed class ChangedRows
     {
         /// <summary>The most keys that one scan may have to sort.</summary>
-        private const int MaxUnsorted = 65_536;
+        private const int MaxUnsorted = 131_072;
 
         // Maps each key's row at the start of the interval to its current row.
         private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);

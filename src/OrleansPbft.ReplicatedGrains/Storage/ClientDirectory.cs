@@ -135,8 +135,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// grant.
     /// </summary>
     /// <exception cref="UnauthorizedAccessException">The client may not call for this user.</exception>
-    public ClientInfo Admit(ClientId client, GrainUser user) =>
-        TryAdmit(client, user, out var problem)
+    public ClientInfo Admit(ClientId client, UserGrant? grant, GrainUser user) =>
+        TryAdmit(client, grant, user, out var problem)
         ?? throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
 
     /// <summary>Says why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
@@ -162,7 +162,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             return null;
         if (caller.User is null)
             return (client, null);
-        return TryAdmit(client, caller.User, out _) is { } user ? (client, user) : null;
+        return TryAdmit(client, Find(client)?.Users, caller.User, out _) is { } user ? (client, user) : null;
     }
 
     public void Remove(ClientId client)
@@ -206,9 +206,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         return MapRoles(own, roles => [.. roles.Where(role => approved.Contains(role))]);
     }
 
-    private ClientInfo? TryAdmit(ClientId client, GrainUser user, out string? problem)
+    private ClientInfo? TryAdmit(ClientId client, UserGrant? grant, GrainUser user, out string? problem)
     {
-        var grant = Find(client)?.Users;
         problem =
             grant is null
                 ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."

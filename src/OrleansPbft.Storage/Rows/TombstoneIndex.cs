@@ -9,6 +9,9 @@ namespace OrleansPbft.Storage;
 /// </summary>
 internal sealed class TombstoneIndex
 {
+    /// <summary>A probe seeks twice in each file, which takes longer than stepping over this many tombstones.</summary>
+    private const int RemovalsPerProbe = 256;
+
     private ImmutableDictionary<byte, EmptyRanges> _spaces = [];
     private long _evicted;
 
@@ -34,7 +37,7 @@ internal sealed class TombstoneIndex
                 // The sample is random, so that no pattern of deletions can hide a long run of tombstones.
                 if (!row.IsRemoval)
                     ranges = ranges.SplitAt(row.KeySpan);
-                else if (Random.Shared.Next(2 * EmptyRanges.MinTombstones) == 0)
+                else if (Random.Shared.Next(RemovalsPerProbe) == 0)
                     toProbe.Add((space, row.Key.ToArray()));
             }
 

@@ -118,7 +118,7 @@ public sealed class RocksEngineTests : IDisposable
     [Theory]
     [InlineData(40_000, false, false)]
     [InlineData(40_000, true, false, Traits = ["Category", "Nightly"])]
-    [InlineData(2000, false, false, Traits = ["Category", "Nightly"])]
+    [InlineData(8000, false, false, Traits = ["Category", "Nightly"])]
     [InlineData(40_000, true, true, Traits = ["Category", "Nightly"])]
     [InlineData(100, false, true, Traits = ["Category", "Nightly"])]
     public void Scans_do_not_step_over_long_runs_of_deleted_rows(int period, bool isDescending, bool restarts)

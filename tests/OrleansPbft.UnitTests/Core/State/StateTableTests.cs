@@ -137,6 +137,26 @@ public sealed class StateTableTests
     }
 
     [Fact]
+    public void Most_appended_rows_are_hashed_only_once()
+    {
+        const int Rows = 1000;
+        var hashed = 0L;
+        for (var i = 1; i <= Rows; i++)
+        {
+            Set($"{i % 2}/{i:d4}", "v");
+            if (i % 10 != 0)
+                continue;
+            Commit();
+            var before = LtHash.HashedByThisThread.Elements;
+            _buffer.TakeSnapshot(_buffer.Checkpoint.Sequence.Next, default, default, RangeBytes);
+            hashed += LtHash.HashedByThisThread.Elements - before;
+            Checkpoint();
+        }
+
+        Assert.InRange(hashed, Rows, 1.5 * Rows);
+    }
+
+    [Fact]
     public void The_longest_keys_and_the_largest_entries_are_stored()
     {
         for (var i = 0; i < 32; i++)

@@ -79,7 +79,7 @@ public sealed class DamagedStateTests
         cluster.AssertAllEqual();
     }
 
-    /// <summary>The operations only need their own rows. The checkpoint reads all but the last part of the range.</summary>
+    /// <summary>The operations only need their own rows. The checkpoint reads all but the first part of the range.</summary>
     [Fact]
     public void A_damaged_row_that_is_met_while_its_range_is_split_is_repaired_too()
     {
@@ -257,7 +257,7 @@ public sealed class DamagedStateTests
         cluster.StableAt(3).Verify();
     }
 
-    /// <summary>A split does not read its last part, so it cannot count the range's rows.</summary>
+    /// <summary>A split does not read its first part, so it cannot count the range's rows.</summary>
     [Fact]
     public void A_missing_row_in_a_range_that_is_split_is_repaired_as_a_divergence()
     {
