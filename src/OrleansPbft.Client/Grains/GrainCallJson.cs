@@ -130,7 +130,9 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
                 throw new JsonException("A name in a user is unknown, or there twice.");
         }
 
-        return name is null || roles is null ? throw new JsonException("A user needs name and roles.") : new(name, roles);
+        return name is null || roles is null
+            ? throw new JsonException("A user needs name and roles.")
+            : new(name, roles);
     }
 
     private static string[] NextRoles(ref Utf8JsonReader reader)

@@ -14,9 +14,14 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     /// <summary>How many times a pause yields to other thread-pool work before the queue resumes.</summary>
     private const int MaxYields = 2;
 
+    /// <summary>How many times a pause then yields the processor, while it <see cref="HasStragglers"/>.</summary>
+    private const int MaxStragglerYields = 32;
+
     private readonly RoundRobin<int, QueuedCall> _calls = new();
     private readonly SlowUsers _slowUsers = new();
     private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
+    private int _answered; // the calls whose callers this pause waits for
+    private int _returned; // the calls that were added during this pause
 
     public int Count => _calls.Count;
 
@@ -42,6 +47,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     public void Add(TCall call)
     {
         _slowUsers.OnCalled(call);
+        if (IsPaused)
+            _returned++;
         _calls.Add(call.User, call.Node = new(call));
     }
 
@@ -132,6 +139,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
         if (_calls.CountOf(calls[ran - 1].User) > 0)
             _calls.EndTurn(calls[ran - 1].User);
         AdjustSize(calls.Length, outcome);
+        _answered = IsPaused ? _answered + ran : ran;
         if (IsPaused || calls.Length == 1)
             return;
         IsPaused = true;
@@ -187,9 +195,22 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
             return;
         }
 
+        var deadline = context().Now.Plus(TimeSpan.FromMilliseconds(1)); // on a busy processor, a yield takes long
+        for (var i = 0; i < MaxStragglerYields && HasStragglers() && context().Now < deadline; i++)
+            Thread.Yield();
         lock (gate)
-            IsPaused = false;
+            (IsPaused, _returned) = (false, 0);
         onResumed();
+    }
+
+    /// <summary>
+    /// True if most callers have called again, and the rest may be running on other threads right now. Those would need
+    /// a request of their own, and often a batch.
+    /// </summary>
+    private bool HasStragglers()
+    {
+        lock (gate)
+            return _returned < _answered && _answered - _returned < Math.Min(_returned, ThreadPool.ThreadCount);
     }
 
     /// <summary>

@@ -84,7 +84,10 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
         var shift = replaced.Start.GetOffset(old.Length); // from the value to the source, as of the last match
         var shiftAtEnd = replaced.End.GetOffset(old.Length) - value.Length;
         var written = 0;
-        var isSearched = value.Length >= MinSearchedBytes && !IsSmallEdit(old[replaced], value) && !IsSmallAppend(old[replaced], value);
+        var isSearched =
+            value.Length >= MinSearchedBytes
+            && !IsSmallEdit(old[replaced], value)
+            && !IsSmallAppend(old[replaced], value);
         var mayMatch = (isSearched ? old : old[replaced]).Length >= MinMatch;
         for (var at = 0; mayMatch && at + MinMatch <= value.Length; )
         {

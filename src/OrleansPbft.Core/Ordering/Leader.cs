@@ -38,7 +38,6 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private Instant _mayPadAt; // the earliest time for more empty batches towards a requested checkpoint
     private Instant _now;
     private long _wallOffset; // microseconds that the wall clock is ahead of _now
-    private int _expected; // how many requests may be ready soon after the last execution; see RequestQueue.Expect
 
     // Set while the leader waits for a burst of requests to end. Began is the start of the wait. GrewAt is when the
     // burst last grew by RequestQueue.BatchCost requests, and Ready is how many requests were ready then.
@@ -168,7 +167,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _outstanding.Clear();
             _window = new(_options);
             (_draft, _draftOrder) = (null, new());
-            (_expected, _burst) = (0, null);
+            _burst = null;
             _lastTook = _options.MaxBatchDelay;
         }
 
@@ -215,7 +214,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             foreach (var request in outstanding.Proposal.Batch.Requests)
             {
                 _known.Remove(request.Id);
-                _queue.Finish(request.Id, until: _now.Plus(2 * _lastTook));
+                _queue.Finish(request, until: _now.Plus(2 * _lastTook));
                 if (deferred?.Contains(request.Id) == true)
                     (toRequeue ??= []).Push(request);
             }
@@ -230,7 +229,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (_outstanding.Count == before)
             return;
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
-        _expected = _queue.Expect();
+        _queue.Expect();
     }
 
     /// <summary>
@@ -273,11 +272,11 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return true;
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.MaxBatchDelay ? _lastTook : _options.MaxBatchDelay;
-        if (Math.Max(_queue.Ready, _expected) >= RequestQueue.BatchCost && _queue.Ready < _sessions.Size)
+        if (Math.Max(_queue.Ready, _queue.Expected) >= RequestQueue.BatchCost && _queue.Ready < _sessions.Size)
             return IsDue(BurstEnds(hold), output);
         if (_outstanding.Count == 0)
         {
-            if (_queue.Ready >= _expected)
+            if (_queue.Ready >= _queue.Expected)
                 return true;
             if (since == Instant.Never || since < _executedAt)
                 since = _executedAt;

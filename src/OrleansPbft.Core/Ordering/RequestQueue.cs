@@ -53,6 +53,9 @@ internal sealed class RequestQueue
     /// </summary>
     public int Ready { get; private set; }
 
+    /// <summary>How many requests will be ready soon; see <see cref="Expect"/>.</summary>
+    public int Expected { get; private set; }
+
     /// <summary>The bytes that the ready requests take in a batch.</summary>
     public long ReadyBytes { get; private set; }
 
@@ -86,6 +89,7 @@ internal sealed class RequestQueue
     {
         var lane = LaneOf(request.Id.Client);
         lane.Add(new(request, now), goesFirst);
+        CountFollowUp(lane, request);
         Count++;
         if (lane.HasTurn)
             return;
@@ -186,12 +190,12 @@ internal sealed class RequestQueue
     /// Notes that a taken request was executed. Until <paramref name="until"/>, its client counts in the computation of
     /// the shares even if it has no requests, because it will probably send another.
     /// </summary>
-    public void Finish(RequestId id, Instant until)
+    public void Finish(Request request, Instant until)
     {
-        var lane = _byClient[id.Client]; // a lane is never removed while it has requests in flight
+        var lane = _byClient[request.Id.Client]; // a lane is never removed while it has requests in flight
         Invariant.RequireAbove(lane.InFlight, 0, "only a request in flight is finished");
         lane.InFlight--;
-        lane.Answered++;
+        lane.Answered = (lane.Answered.Requests + 1, lane.Answered.Operations + request.Operations.Length);
         if (lane.MaxInFlight < int.MaxValue)
             lane.MaxInFlight++;
         lane.Until = Instant.Max(lane.Until, until);
@@ -216,16 +220,16 @@ internal sealed class RequestQueue
     /// Estimates how many requests will be ready soon: the ready requests, plus a follow-up for each request that
     /// finished since the last call, as far as its client's share allows.
     /// </summary>
-    public int Expect()
+    public void Expect()
     {
-        var expected = Ready;
+        Expected = Ready;
         foreach (var lane in _byClient.Values)
         {
-            expected += (int)Math.Clamp((long)ShareOf(lane) - lane.Demand, 0, lane.Answered);
-            lane.Answered = 0;
+            var followUps = (int)Math.Clamp((long)ShareOf(lane) - lane.Demand, 0, lane.Answered.Requests);
+            Expected += followUps;
+            lane.Awaited = (followUps, lane.Answered.Operations);
+            lane.Answered = default;
         }
-
-        return expected;
     }
 
     /// <summary>Drops waiting requests that were executed or evicted.</summary>
@@ -245,10 +249,23 @@ internal sealed class RequestQueue
         _byClient.Clear();
         _turns.Clear();
         Count = 0;
+        Expected = 0;
         Share = int.MaxValue;
         Ready = 0;
         ReadyBytes = 0;
         ReadySince = Instant.Never;
+    }
+
+    /// <summary>A client may combine its callers into fewer requests than before. Once all are back, no more will come.</summary>
+    private void CountFollowUp(Lane lane, Request request)
+    {
+        if (lane.Awaited.Requests == 0)
+            return;
+        lane.Awaited = (lane.Awaited.Requests - 1, lane.Awaited.Operations - request.Operations.Length);
+        if (lane.Awaited.Operations > 0)
+            return;
+        Expected -= lane.Awaited.Requests;
+        lane.Awaited = default;
     }
 
     private int ShareOf(Lane lane) => lane.PausedUntil is null ? Math.Min(Share, lane.MaxInFlight) : 0;
@@ -345,7 +362,10 @@ internal sealed class RequestQueue
         /// How many requests were finished since the last <see cref="Expect"/>. The client may soon send as many new
         /// requests.
         /// </summary>
-        public int Answered { get; set; }
+        public (int Requests, long Operations) Answered { get; set; }
+
+        /// <summary>The follow-ups that the last <see cref="Expect"/> has counted, and that have not arrived.</summary>
+        public (int Requests, long Operations) Awaited { get; set; }
 
         /// <summary>How many requests the client has at a time, waiting or in flight.</summary>
         public int Demand => Count + InFlight;

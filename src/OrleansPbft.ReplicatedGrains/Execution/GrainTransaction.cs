@@ -222,7 +222,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// Makes the transaction run on behalf of a user of the calling client. Null means the client itself.
     /// </summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
-    public void SignIn(GrainUser? user) => User = user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user);
+    public void SignIn(GrainUser? user) =>
+        User = user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user);
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)

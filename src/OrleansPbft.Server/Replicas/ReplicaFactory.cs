@@ -40,10 +40,7 @@ internal sealed class ReplicaFactory(
             Network = new PeerSink(id, peers),
             Wake = wake,
 
-            // A background job, such as hashing a checkpoint, can take a second. On the thread pool, it would hold up
-            // sockets and timers.
-            RunInBackground = static job =>
-                new Thread(job.Invoke) { IsBackground = true, Name = "pbft job" }.UnsafeStart(),
+            RunInBackground = new JobThreads().Start,
             ServiceThread = new ServiceThread(id, quarantine, clock.Time),
             ListQuarantines = quarantine.Describe,
             Observe = Observe,

@@ -24,6 +24,28 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Equal(6, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
+    [Theory]
+    [InlineData(1, 3, 1)]
+    [InlineData(1, 2, 0)]
+    [InlineData(2, 3, 0)]
+    public void The_wait_for_a_client_ends_once_its_callers_are_back(int client, int operations, int proposals)
+    {
+        Leader = new(new(0), Options with { MaxBatchSize = 100 });
+        Lead();
+        Order(Make.Request(1));
+        Order(Make.Request(2, operations: ["a", "b"]));
+        Later(TimeSpan.FromMilliseconds(2));
+        Lead(executed: 1);
+        Order(Make.Request(3));
+        Assert.Equal(2, Assert.Single(Proposals).Batch.Requests.Length);
+        Later(TimeSpan.FromMilliseconds(2));
+        Lead(executed: 2);
+
+        Order(Make.Request(4, session: 1, client, [.. Enumerable.Repeat("c", operations)]));
+
+        Assert.Equal(proposals, Proposals.Count());
+    }
+
     /// <summary>
     /// The leader waits for returning clients no longer than their last batch took. It then expects as many requests
     /// for the next batch as actually arrived (ADR 0017).

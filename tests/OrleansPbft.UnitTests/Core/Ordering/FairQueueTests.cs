@@ -119,7 +119,7 @@ public sealed class FairQueueTests
         Add(client: 1, session: 1, number: 1, bytes: 100 * RequestQueue.TurnBytes);
         Assert.Equal(1, _queue.Take().Id.Number);
         Assert.Null(_queue.Peek());
-        _queue.Finish(Make.Id(1, session: 1, client: 1), until: default);
+        _queue.Finish(Make.Request(1, session: 1, client: 1), until: default);
         _queue.ComputeShares(Make.Noon, areShared: true);
         Assert.Equal((0, 0, 0L, Instant.Never), (_queue.Count, _queue.Ready, _queue.ReadyBytes, _queue.ReadySince));
         Assert.Throws<UnreachableException>(() => _queue.Take());
@@ -194,8 +194,8 @@ public sealed class FairQueueTests
         Assert.Equal((0, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
         for (var client = 1; client <= 20; client++)
-            _queue.Finish(Make.Id(1, session: client, client), until: At(10));
-        _queue.Finish(Make.Id(1, session: 9, client: 99), until: At(10));
+            _queue.Finish(Make.Request(1, session: client, client), until: At(10));
+        _queue.Finish(Make.Request(1, session: 9, client: 99), until: At(10));
         ComputeShares(at: 10);
         // Client 99 has more requests than its share, so its ready request starts no batch timer and joins the next
         // batch of others.
@@ -220,7 +220,7 @@ public sealed class FairQueueTests
         ComputeShares(at: 5);
         Assert.Equal((0, Instant.Never), (_queue.Ready, _queue.ReadySince));
 
-        _queue.Finish(Make.Id(1, session: 7, client: 7), until: At(10));
+        _queue.Finish(Make.Request(1, session: 7, client: 7), until: At(10));
         ComputeShares(at: 6);
 
         Assert.Equal((1, At(5)), (_queue.Ready, _queue.ReadySince));
@@ -257,12 +257,12 @@ public sealed class FairQueueTests
         for (var i = 0; i < 100; i++)
             Assert.Null(_queue.Peek());
 
-        _queue.Finish(Make.Id(1, session: 1, client: 1), until: Make.Noon);
+        _queue.Finish(Make.Request(1, session: 1, client: 1), until: Make.Noon);
         ComputeShares();
         for (var client = 2; client <= 11; client++)
         {
             Add(client, session: client, number: 2);
-            _queue.Finish(Make.Id(1, session: client, client), until: Make.Noon);
+            _queue.Finish(Make.Request(1, session: client, client), until: Make.Noon);
         }
 
         ComputeShares();

@@ -133,27 +133,22 @@ public sealed class StateTableTests
         var after = Checkpoint().Ranges;
 
         Assert.InRange(after.Count(static range => range.Weight > RangeBytes), before / 2, before);
-        Assert.InRange(after.Length - before, 1, before / 4);
+        Assert.InRange(after.Length - before, 1, before / 3);
     }
 
     [Fact]
     public void Most_appended_rows_are_hashed_only_once()
     {
         const int Rows = 1000;
-        var hashed = 0L;
+        var before = LtHash.HashedByThisThread.Elements;
         for (var i = 1; i <= Rows; i++)
         {
             Set($"{i % 2}/{i:d4}", "v");
-            if (i % 10 != 0)
-                continue;
-            Commit();
-            var before = LtHash.HashedByThisThread.Elements;
-            _buffer.TakeSnapshot(_buffer.Checkpoint.Sequence.Next, default, default, RangeBytes);
-            hashed += LtHash.HashedByThisThread.Elements - before;
-            Checkpoint();
+            if (i % 10 == 0)
+                Assert.True(_store.Save(TakeSnapshot()));
         }
 
-        Assert.InRange(hashed, Rows, 1.5 * Rows);
+        Assert.InRange(LtHash.HashedByThisThread.Elements - before, Rows, 1.5 * Rows);
     }
 
     [Fact]

@@ -262,10 +262,10 @@ public sealed class DamagedStateTests
     public void A_missing_row_in_a_range_that_is_split_is_repaired_as_a_divergence()
     {
         var cluster = new StoreCluster().Fill(Keys);
-        cluster.Disks[3].Corrupt(Table, Row.Removal(Make.Bytes(Key(0))));
+        cluster.Disks[3].Corrupt(Table, Row.Removal(Make.Bytes(Key(Keys - 1))));
 
         for (var i = 0; i < 4; i++)
-            cluster.Submit(KeyValueOperation.Put($"{Key(0)}/{i}", new byte[200]));
+            cluster.Submit(KeyValueOperation.Put($"{Key(Keys - 2)}/{i}", new byte[200]));
 
         Assert.Single(cluster.Replicas.Events(3, ProtocolEventKind.StateDiverged));
         cluster.AssertAllEqual();
