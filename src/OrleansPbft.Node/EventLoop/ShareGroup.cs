@@ -33,6 +33,7 @@ internal sealed class ShareGroup : Shareholder
     public const double Fraction = 0.4;
 
     private const int MaxTracked = 16;
+    private const int LoneTurns = 2;
 
     /// <summary>A member yields at most this long at a time, because the others may catch up or leave.</summary>
     private static readonly TimeSpan MaxRecheck = 5 * TimeLimits.ThinkTime;
@@ -84,7 +85,7 @@ internal sealed class ShareGroup : Shareholder
 
     /// <summary>Charges for work that has just ended. Returns false if no other member is busy.</summary>
     /// <remarks>
-    /// A lone member's work does not add up, but it owes its last turn. A replica may learn only after a long turn that
+    /// A lone member owes only its last turns, but it does owe those. A replica may learn only after a long turn that
     /// others were waiting elsewhere.
     /// </remarks>
     public bool TryCharge(Shareholder member, in ClientCost cost, int weight, in ShareTime time)
@@ -93,7 +94,7 @@ internal sealed class ShareGroup : Shareholder
         var surcharge = (weight * (cost.Time + cost.Surcharge)) - cost.Time;
         if (FindBusy(member, time) is not { } rival)
         {
-            member.Work.ChargeAtLeast(virtualNow, cost.Time, Fraction, surcharge);
+            member.Work.ChargeUpTo(LoneTurns, virtualNow, cost.Time, Fraction, surcharge);
             return false;
         }
 

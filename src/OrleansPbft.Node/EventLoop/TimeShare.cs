@@ -17,10 +17,8 @@ namespace OrleansPbft.Node;
 /// </param>
 internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
 {
-    private static readonly Instant LongAgo = new(long.MinValue / 2);
-
     /// <summary>The party is not served before this time. It is in the past while the party has credit.</summary>
-    public Instant ThrottledUntil { get; private set; } = LongAgo;
+    public Instant ThrottledUntil { get; private set; } = new(long.MinValue / 2);
 
     /// <summary>Charges for work that has just ended.</summary>
     /// <param name="fraction">How much of the node's time the party may have in the long run, above 0 and up to 1.</param>
@@ -49,11 +47,11 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
     }
 
-    /// <summary>Like <see cref="Charge"/>, but the party then owes the larger of its debt and this work, and not their sum.</summary>
-    public void ChargeAtLeast(Instant now, TimeSpan cost, double fraction, TimeSpan surcharge)
+    /// <summary>Like <see cref="Charge"/>, but the debt grows at most to what a few such pieces of work cost.</summary>
+    public void ChargeUpTo(int pieces, Instant now, TimeSpan cost, double fraction, TimeSpan surcharge)
     {
-        (var owed, ThrottledUntil) = (ThrottledUntil, LongAgo);
+        var latest = Instant.Max(ThrottledUntil, now.Plus(TimeSpans.Min(maxWait, pieces * (cost + surcharge) / fraction)));
         Charge(now, cost, fraction, surcharge);
-        ThrottledUntil = Instant.Max(ThrottledUntil, owed);
+        ThrottledUntil = Instant.Min(ThrottledUntil, latest);
     }
 }

@@ -22,8 +22,9 @@ for (const release of ['1.0.0-rc.1', '1.0.0-rc.2']) {
       const second = await verifyReceipt(readShared(`frozen/${release}/second.tlog-proof`), frozen);
       const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen);
       // The last file has other signatures for the same epochs, which replace those of the receipt.
-      if (file !== last)
-        assert.deepEqual(partsOf(second.text), partsOf(readShared(`frozen/${release}/second.tlog-proof`)));
+      const expected = partsOf(readShared(`frozen/${release}/second.tlog-proof`));
+      if (file === last) expected[2] = (JSON.parse(last) as { epochs: unknown[] }).epochs.slice(0, second.epoch);
+      assert.deepEqual(partsOf(second.text), expected);
       assert.deepEqual([first.epoch, second.epoch], [1, 2]);
       assert.match(new TextDecoder().decode(second.call?.operation), /"grain":"Archive"/);
     }

@@ -74,7 +74,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void A_lone_client_owes_a_newcomer_its_last_turn_and_no_more()
+    public void A_lone_client_owes_a_newcomer_its_last_two_turns_and_no_more()
     {
         for (var turn = 0; turn < 10; turn++)
         {
@@ -82,7 +82,7 @@ public sealed class ClientShareTests
             _shares.Charge(Make.Client(2), new(500 * Millisecond));
         }
 
-        Call(times: 490);
+        Call(times: 2490);
         Assert.True(IsThrottled(2));
         Call(times: 20);
         Assert.False(IsThrottled(2));
