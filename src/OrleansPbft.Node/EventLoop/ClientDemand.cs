@@ -100,7 +100,7 @@ internal sealed class ClientDemand
 
     private void Settle(in ShareTime time, TimeSpan earned)
     {
-        _patience = TimeSpans.Min(TimeSpans.Max(PatienceAt(time), MinPatience) + earned, TimeLimits.Turn);
+        _patience = TimeSpans.Min(TimeSpans.Max(PatienceAt(time), MinPatience) + earned, TimeLimits.TrialSlice);
         (SeenAt, _idleWhenSeen) = (Instant.Max(SeenAt, time.Listening), time.Idle);
     }
 }

@@ -8,8 +8,11 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 {
-    /// <summary>A generous estimate of a call's trial, for a backup that has not seen it.</summary>
-    private static readonly TimeSpan TrialOfCall = TimeSpan.FromMilliseconds(1);
+    /// <summary>
+    /// Each call of a message excuses this much of its client's silence. Calls pile up while a client waits where this
+    /// replica cannot see it: at the primary, or for the answers of slower replicas.
+    /// </summary>
+    private static readonly TimeSpan AgePerCall = TimeSpan.FromMilliseconds(2);
 
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
@@ -77,23 +80,13 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     {
         if (!ReferenceEquals(replica.FindAccepted(sequence), batch))
             return;
-
-        // A backup that was spared a large draft hears of its requests only after their trial (ADR 0084).
         foreach (var request in batch.Requests)
-        {
-            var age = batch.Outcome is null ? TimeSpan.Zero : request.Operations.Length * TrialOfCall;
-            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false, age);
-        }
+            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false);
     }
 
-    private void OnAsked(
-        RequestId id,
-        ReadOnlySpan<ReadOnlyMemory<byte>> operations,
-        bool isRead,
-        TimeSpan age = default
-    )
+    private void OnAsked(RequestId id, ReadOnlySpan<ReadOnlyMemory<byte>> operations, bool isRead)
     {
         if (operations is not [var first, ..] || !replica.IsBackground(first))
-            shares.OnAsked(id, isRead, age);
+            shares.OnAsked(id, isRead, age: operations.Length * AgePerCall);
     }
 }

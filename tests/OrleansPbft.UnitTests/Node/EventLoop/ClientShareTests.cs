@@ -64,10 +64,10 @@ public sealed class ClientShareTests
     [Fact]
     public void A_debt_holds_nobody_back_once_the_busy_client_has_left()
     {
-        Call(times: 50);
+        Call(times: 500);
         _shares.Charge(Make.Client(2), new(3000 * Millisecond));
 
-        _time.Advance(200 * Millisecond);
+        _time.Advance(950 * Millisecond);
         Assert.True(IsThrottled(2));
         _time.Advance(50 * Millisecond);
         Assert.False(IsThrottled(2));
