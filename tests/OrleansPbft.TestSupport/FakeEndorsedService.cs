@@ -21,6 +21,8 @@ internal abstract class FakeEndorsedService(string name) : IEndorsedService, IOu
 
     public virtual IReadOnlyList<string> FindLosses(StateTable saved) => [];
 
+    public virtual void EndBatch() { }
+
     public virtual bool IsPoll(ReadOnlySpan<byte> operation) => false;
 
     public virtual string Describe(ReadOnlySpan<byte> operation) => Name;

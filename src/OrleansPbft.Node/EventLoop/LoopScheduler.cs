@@ -15,7 +15,8 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
         {
             WorkloadKind.Message => $"handling messages, the costliest from {Costliest}",
             WorkloadKind.Request => $"executing requests, the costliest from {Costliest}",
-            WorkloadKind.ScheduledWork => "applying the changes of reminders and one-way calls",
+            WorkloadKind.ScheduledWork =>
+                "applying the changes of reminders and one-way calls, and deleting cleared entries",
             WorkloadKind.Batch => "expiring sessions, pruning the ledger and committing changes",
             WorkloadKind.Checkpoint => "sealing or storing a checkpoint",
             WorkloadKind.StateTransfer => "verifying or restoring the fetched state",
@@ -58,6 +59,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private Workload _current;
     private long _switchedAt;
     private (int Bytes, bool HasFailed) _outcomes; // of the current request
+    private (ClientId Sender, bool IsEarly)? _poll; // the last of the current batch
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
 
@@ -178,7 +180,11 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var (previous, now) = (_current, _time.GetTimestamp());
         var elapsed = _time.GetElapsedTime(_switchedAt, now);
         (_current, _switchedAt) = (workload, now);
-        _spent[(int)previous.Kind] += elapsed;
+        var endsBatch =
+            previous.Kind == WorkloadKind.Batch
+            && workload.Kind is not (WorkloadKind.Request or WorkloadKind.ScheduledWork);
+        var kind = endsBatch && TryChargePoll(elapsed) ? WorkloadKind.ScheduledWork : previous.Kind;
+        _spent[(int)kind] += elapsed;
         if (elapsed > MaxUnnoticedStep)
             shares.Clients.OnStalled(elapsed - MaxUnnoticedStep);
         if (previous.Kind == WorkloadKind.Message)
@@ -308,11 +314,30 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             trial.LongCalls + TurnOnLoop(_requestTime).LongCalls
         );
         (_requestTime, _outcomes) = (default, default);
-        if (kind == WorkloadKind.ScheduledWork && !shares.Clients.ChargeScheduledWork(cost))
-            cost = new(TimeSpan.Zero, TimeShares.CostOfOrdering(request));
+        if (kind == WorkloadKind.ScheduledWork)
+        {
+            _poll = (client, IsEarly: shares.Clients.ChargeScheduledWork(cost));
+            if (!_poll.Value.IsEarly)
+                cost = new(TimeSpan.Zero, TimeShares.CostOfOrdering(request));
+        }
+
         _causes.Add((Account.Of(client), Effects: 1)); // the reply
         if (shares.Clients.Charge(client, cost) > TimeSpan.Zero)
             Overdrawn.Add(client);
+    }
+
+    /// <summary>Charges the batch's poll, if any, for the end of the batch, which then deletes cleared and expired rows.</summary>
+    private bool TryChargePoll(TimeSpan took)
+    {
+        if (_poll is not var (sender, isEarly))
+            return false;
+        _poll = null;
+        _execution += took;
+        var cost = new ClientCost(took, SurchargeFor(took));
+        shares.Clients.ChargeScheduledWork(cost);
+        if (isEarly && shares.Clients.Charge(sender, cost) > TimeSpan.Zero)
+            Overdrawn.Add(sender);
+        return true;
     }
 
     private void BeginRound() => (_roundBegan, _accounted) = (_time.GetTimestamp(), TimeSpan.Zero);

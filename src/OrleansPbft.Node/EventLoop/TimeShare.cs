@@ -50,7 +50,10 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
     /// <summary>Like <see cref="Charge"/>, but the debt grows at most to what a few such pieces of work cost.</summary>
     public void ChargeUpTo(int pieces, Instant now, TimeSpan cost, double fraction, TimeSpan surcharge)
     {
-        var latest = Instant.Max(ThrottledUntil, now.Plus(TimeSpans.Min(maxWait, pieces * (cost + surcharge) / fraction)));
+        var latest = Instant.Max(
+            ThrottledUntil,
+            now.Plus(TimeSpans.Min(maxWait, pieces * (cost + surcharge) / fraction))
+        );
         Charge(now, cost, fraction, surcharge);
         ThrottledUntil = Instant.Min(ThrottledUntil, latest);
     }

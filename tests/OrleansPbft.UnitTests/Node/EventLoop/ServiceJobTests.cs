@@ -11,6 +11,7 @@ public sealed class ServiceJobTests : IDisposable
 {
     private readonly ManualTime _time = new();
     private readonly Queue<Action> _jobs = [];
+    private readonly SlowService _service;
     private readonly ReplicaHost _host;
 
     public ServiceJobTests()
@@ -24,7 +25,7 @@ public sealed class ServiceJobTests : IDisposable
             Observe = static _ => new LoopObservers(),
             RunInBackground = _jobs.Enqueue,
         };
-        _host = new(new Epoch(), new(2), [new SlowService(_time)], ReplicaStorage.Of(null), resources);
+        _host = new(new Epoch(), new(2), [_service = new(_time)], ReplicaStorage.Of(null), resources);
     }
 
     private ClientShares Clients => _host.Loop.Shares.Clients;
@@ -52,11 +53,7 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData(1, 1000, false)]
     public void The_wait_for_other_replicas_at_most_doubles_what_a_request_costs(int calls, int waited, bool yields)
     {
-        for (var number = 1; number <= 30; number++, _time.Advance(TimeSpan.FromMilliseconds(1)))
-        {
-            Clients.OnAsked(Make.Id(number), isRead: false);
-            Clients.OnAnswered(Make.Id(number), new HostClock(_time).Now);
-        }
+        MakeFirstClientBusy();
 
         // The busy client's next request waits at the primary, so this backup hears nothing of it.
         Try(Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", calls)]));
@@ -64,6 +61,20 @@ public sealed class ServiceJobTests : IDisposable
         Commit(accepted: calls);
 
         Assert.Equal(yields, IsThrottled(2));
+    }
+
+    [Theory]
+    [InlineData("+0", true)]
+    [InlineData("0", false)]
+    public void The_end_of_a_batch_with_a_poll_is_charged_to_scheduled_work(string operation, bool isCharged)
+    {
+        MakeFirstClientBusy();
+        _service.EndOfBatch = TimeSpan.FromMilliseconds(100);
+
+        Try(Make.Request(1, client: 2, operations: operation));
+        Commit(accepted: 1);
+
+        Assert.Equal((isCharged, false), (Clients.ScheduledWorkDelay > TimeSpan.Zero, IsThrottled(2)));
     }
 
     [Fact]
@@ -288,6 +299,15 @@ public sealed class ServiceJobTests : IDisposable
         Assert.False(_host.State.IsLost);
     }
 
+    private void MakeFirstClientBusy()
+    {
+        for (var number = 1; number <= 30; number++, _time.Advance(TimeSpan.FromMilliseconds(1)))
+        {
+            Clients.OnAsked(Make.Id(number), isRead: false);
+            Clients.OnAnswered(Make.Id(number), new HostClock(_time).Now);
+        }
+    }
+
     private bool IsThrottled(int client) => Clients.ThrottledUntil(Make.Client(client)) != default;
 
     private void Try(params Request[] requests)
@@ -345,6 +365,10 @@ public sealed class ServiceJobTests : IDisposable
     /// <summary>Reads a row, and then takes as many milliseconds as the operation says. A plus sign marks a poll.</summary>
     private sealed class SlowService(ManualTime time) : FakeEndorsedService("Slow/1")
     {
+        public TimeSpan EndOfBatch { get; set; }
+
+        public override void EndBatch() => time.Advance(EndOfBatch);
+
         public override bool IsPoll(ReadOnlySpan<byte> operation) => operation[0] == '+';
 
         protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation)
