@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Globalization;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.Security;
@@ -116,6 +117,8 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
     {
         if (Core.FormatVersions.FindUnsupported(options) is { } unsupported)
             throw new UsageException(unsupported);
+        if (GrainPages.FindProblem(service, options) is { } tooSmall)
+            throw new UsageException(tooSmall);
         try
         {
             var listed = clients is null ? [] : members.Select(static member => member.ToClient()).Concat(clients);

@@ -18,6 +18,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
     );
     private ReplicaSet _unasked; // the peers that were not sent the draft
     private ReplicaSet _endorsers;
+    private ReplicaSet _slow; // were chosen, and were as late as our own trial
     private Instant _askAllAt;
     private SequenceNumber _lastDrafted;
     private Draft? _draft;
@@ -140,6 +141,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
             // add to an overload, and so prolong it.
             if (HasEndorsed(Self))
                 _rotation.OnFailed(Awaited, Now.Since(_draftedAt));
+            else
+                _slow = Awaited.Without(Self);
             Send(draft, _unasked);
             _unasked = ReplicaSet.Empty;
         }
@@ -208,7 +211,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         _draft = null;
         _verdict = null;
         _isWaiting = false;
-        _unasked = _endorsers = ReplicaSet.Empty;
+        _unasked = _endorsers = _slow = ReplicaSet.Empty;
         _endorsements.Clear();
     }
 
@@ -235,6 +238,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         var outcome = new BatchOutcome(proof[0].Base, outcomes[..accepted], failsNext, [.. envelopes]);
         if (IsPartial)
             _rotation.OnSufficed();
+        else if (_slow.Except(_endorsers) is { Count: > 0 } overtaken)
+            _rotation.OnFailed(overtaken, Now.Since(_draftedAt));
         Raise(new ReplicaEvent.DraftEndorsed(BatchEncoding.Encode(_draft!.Batch, outcome)));
         Reset();
     }

@@ -8,11 +8,13 @@ namespace OrleansPbft.Node;
 /// <param name="Surcharge">The additional cost that the work causes later, or at other replicas.</param>
 /// <param name="LongCalls">The part of the time that went to long pieces, which the replica could not cut short.</param>
 /// <param name="IsOfMessage">True for the handling of a message, as opposed to the execution of its operations.</param>
+/// <param name="IsOrderedByPeer">True for a request at a backup, which could not have held it back.</param>
 internal readonly record struct ClientCost(
     TimeSpan Time,
     TimeSpan Surcharge = default,
     TimeSpan LongCalls = default,
-    bool IsOfMessage = false
+    bool IsOfMessage = false,
+    bool IsOrderedByPeer = false
 );
 
 /// <summary>What <see cref="ClientShares"/> knows of one client. The lock of that class guards the account.</summary>

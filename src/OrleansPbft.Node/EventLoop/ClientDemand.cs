@@ -15,8 +15,8 @@ internal readonly record struct ShareTime(Instant Now, Instant Listening, TimeSp
 /// <remarks>
 /// A busy client leaves a gap after each answer. If another client's long turn began in every gap, that client would set
 /// the pace. So a client stays busy through its gaps, as in anticipatory disk scheduling (Iyer and Druschel, 2001).
-/// It earns that <em>patience</em> only by being served, and spends it all the time, except while it is throttled or
-/// waits for a replica that works. So a message that is parked or dropped gains its sender nothing.
+/// It earns that <em>patience</em> only by being served, and spends it all the time, except while it is throttled, or
+/// has asked again and waits for a replica that works. So a message that is parked or dropped gains its sender nothing.
 /// </remarks>
 internal sealed class ClientDemand
 {
@@ -35,6 +35,7 @@ internal sealed class ClientDemand
     private TimeSpan _patience = MinPatience; // at SeenAt
     private TimeSpan _idleWhenSeen;
     private Instant _answeredAt;
+    private bool _isThinking; // has not asked since its last answer, although it may wait for further answers
 
     /// <summary>When the client last asked, was served, or was kept from asking, on the listening clock.</summary>
     public Instant SeenAt { get; private set; }
@@ -43,7 +44,7 @@ internal sealed class ClientDemand
     public TimeSpan PatienceAt(in ShareTime time)
     {
         var silence = time.Listening.Since(SeenAt);
-        var spent = IsWaiting(time) ? TimeSpans.Min(silence, time.Idle - _idleWhenSeen) : silence;
+        var spent = IsWaiting(time) && !_isThinking ? TimeSpans.Min(silence, time.Idle - _idleWhenSeen) : silence;
         return _patience - TimeSpans.Max(TimeSpan.Zero, spent);
     }
 
@@ -51,12 +52,11 @@ internal sealed class ClientDemand
     public void OnAsked(RequestId id, bool isRead, TimeSpan age, in ShareTime time)
     {
         if (!IsWaiting(time))
-        {
-            (_request, _read, _timed) = (null, null, null);
+            (_request, _read, _timed, _isThinking) = (null, null, null, true);
+        if (_isThinking)
             SeenAt = Instant.Min(SeenAt.Plus(age), time.Listening);
-        }
-
         Settle(time, earned: TimeSpan.Zero);
+        _isThinking = false;
         if (isRead)
             _read = (id, time.Listening);
         else if (_request?.Id is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
@@ -78,7 +78,7 @@ internal sealed class ClientDemand
             Settle(time, earned: TimeLimits.ThinkTime);
         if (_timed is { } timed && timed.Id == id)
             Settle(time, earned: DelayFraction * time.Working.Since(timed.AskedAt));
-        _answeredAt = now;
+        (_answeredAt, _isThinking) = (now, true);
         if (_timed?.Id == id || _timed?.AskedAt < time.Working.Plus(-TimeLimits.ClientActivity))
             _timed = null;
         var lostBefore = now.Plus(-TimeLimits.ClientActivity);

@@ -53,6 +53,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private (Account Account, TimeSpan Cost) _costliest;
     private long _began;
     private int _batches;
+    private bool _isBackup;
 
     private EndedServiceJob? _endedServiceJob; // set by any thread
     private Dictionary<RequestId, TurnTime> _trialTimes = []; // of the last trial, and not charged yet
@@ -87,8 +88,9 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
 
-    public void BeginIteration(bool wasIdle)
+    public void BeginIteration(bool wasIdle, bool isPrimary)
     {
+        _isBackup = !isPrimary;
         if (wasIdle)
             BeginRound();
         _began = _switchedAt = _time.GetTimestamp();
@@ -322,7 +324,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         }
 
         _causes.Add((Account.Of(client), Effects: 1)); // the reply
-        if (shares.Clients.Charge(client, cost) > TimeSpan.Zero)
+        if (shares.Clients.Charge(client, cost with { IsOrderedByPeer = _isBackup }) > TimeSpan.Zero)
             Overdrawn.Add(client);
     }
 

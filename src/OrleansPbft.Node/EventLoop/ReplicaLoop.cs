@@ -317,7 +317,7 @@ internal sealed class ReplicaLoop
                 _observer.OnStepped(began, default, _output.Buffer.Effects);
             }
 
-            _scheduler.BeginIteration(wasIdle: _clients.IsIdle);
+            _scheduler.BeginIteration(wasIdle: _clients.IsIdle, Leader.IsPrimary);
             if (Leader.TryReplace(began))
                 StepInput(new(Input.LeaderReplaced, null, _clock.Now));
             TellWallClock();

@@ -33,7 +33,7 @@ internal sealed class ShareGroup : Shareholder
     public const double Fraction = 0.4;
 
     private const int MaxTracked = 16;
-    private const int LoneTurns = 2;
+    private const int OwedTurns = 2;
 
     /// <summary>A member yields at most this long at a time, because the others may catch up or leave.</summary>
     private static readonly TimeSpan MaxRecheck = 5 * TimeLimits.ThinkTime;
@@ -85,22 +85,25 @@ internal sealed class ShareGroup : Shareholder
 
     /// <summary>Charges for work that has just ended. Returns false if no other member is busy.</summary>
     /// <remarks>
-    /// A lone member owes only its last turns, but it does owe those. A replica may learn only after a long turn that
-    /// others were waiting elsewhere.
+    /// Debts add up only where the member could have been held back: beside a busy member, and for requests at the primary.
+    /// Elsewhere it owes only its last turns. It does owe those, because a replica may learn only after a long turn that
+    /// others were waiting, or become the primary.
     /// </remarks>
     public bool TryCharge(Shareholder member, in ClientCost cost, int weight, in ShareTime time)
     {
         var virtualNow = time.Now.Plus(_virtualLead);
         var surcharge = (weight * (cost.Time + cost.Surcharge)) - cost.Time;
-        if (FindBusy(member, time) is not { } rival)
-        {
-            member.Work.ChargeUpTo(LoneTurns, virtualNow, cost.Time, Fraction, surcharge);
-            return false;
-        }
+        var lastTurns = TimeSpans.Min(TimeLimits.ClientThrottle, OwedTurns * (cost.Time + surcharge) / Fraction);
+        var limit = Instant.Max(member.Work.ThrottledUntil, virtualNow.Plus(lastTurns));
 
         // A member may catch up only with a member that is ahead of the clock. Otherwise it could save up for a burst.
         var maxLag = _allPaidAt > virtualNow.Plus(-cost.Time) ? TimeLimits.ClientActivity : TimeSpan.Zero;
         member.Work.Charge(virtualNow, cost.Time, Fraction, surcharge, maxLag);
+        var rival = FindBusy(member, time);
+        if (rival is null || cost.IsOrderedByPeer)
+            member.Work.LimitTo(limit);
+        if (rival is null)
+            return false;
         _allPaidAt = Instant.Max(_allPaidAt, member.Work.ThrottledUntil);
         var least = member.IsBusy(time)
             ? Instant.Min(member.Work.ThrottledUntil, rival.Work.ThrottledUntil)

@@ -47,14 +47,6 @@ internal sealed class TimeShare(TimeSpan burst, TimeSpan maxWait)
         ThrottledUntil = Instant.Min(paidUntil.Plus((cost + surcharge) / fraction), latest);
     }
 
-    /// <summary>Like <see cref="Charge"/>, but the debt grows at most to what a few such pieces of work cost.</summary>
-    public void ChargeUpTo(int pieces, Instant now, TimeSpan cost, double fraction, TimeSpan surcharge)
-    {
-        var latest = Instant.Max(
-            ThrottledUntil,
-            now.Plus(TimeSpans.Min(maxWait, pieces * (cost + surcharge) / fraction))
-        );
-        Charge(now, cost, fraction, surcharge);
-        ThrottledUntil = Instant.Min(ThrottledUntil, latest);
-    }
+    /// <summary>Forgives the part of the debt that lasts beyond a time.</summary>
+    public void LimitTo(Instant latest) => ThrottledUntil = Instant.Min(ThrottledUntil, latest);
 }

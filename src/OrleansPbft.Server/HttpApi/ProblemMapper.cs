@@ -187,7 +187,7 @@ internal sealed class ProblemMapper : IExceptionHandler
             _ when IsForbidden(failure) => StatusCodes.Status403Forbidden,
             PbftOperationException { Status: ExecutionStatus.Rejected } => StatusCodes.Status400BadRequest,
             PbftOperationException => StatusCodes.Status422UnprocessableEntity,
-            PbftCallIdConflictException => StatusCodes.Status409Conflict,
+            PbftCallIdConflictException or PbftResultDroppedException => StatusCodes.Status409Conflict,
             PbftBusyException => StatusCodes.Status429TooManyRequests,
             _ => StatusCodes.Status503ServiceUnavailable,
         };

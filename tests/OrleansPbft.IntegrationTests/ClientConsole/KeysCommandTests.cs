@@ -231,6 +231,7 @@ public sealed class KeysCommandTests : IDisposable
     [InlineData("once for each of the 4 replicas", "init", "--out", "x", "--address", "a:1")]
     [InlineData("'a' is not the address", "init", "--out", "x", "--replicas", "1", "--address", "a")]
     [InlineData("'LogWidth=3' is not an option", "init", "--out", "x", "--option", "LogWidth=3")]
+    [InlineData("at least 131072", "init", "--out", "x", "--service", "Grains", "--option", "MaxResultBytes=65536")]
     [InlineData("FormatVersion 99 is newer", "init", "--out", "x", "--option", "FormatVersion=99")]
     [InlineData("LogWindow (3)", "init", "--out", "x", "--option", "LogWindow=3")]
     [InlineData("--http-port", "init", "--out", "x", "--http-port", "65535")]

@@ -176,6 +176,18 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
         });
 
     [Fact]
+    public void An_endorser_that_is_down_is_not_chosen_again_for_slow_drafts() =>
+        WithLargeDrafts(static cluster =>
+        {
+            cluster.Replicas[1].Crash();
+            cluster.TimingOf = static (_, _) => new(Ms(600));
+
+            var latencies = Enumerable.Range(0, 4).Select(_ => cluster.CallAndWait().Latency).ToList();
+
+            Assert.Single(latencies, static latency => latency > Ms(600) + Messages);
+        });
+
+    [Fact]
     public void A_slow_large_draft_does_not_cost_the_primary_its_view() =>
         WithLargeDrafts(static cluster =>
         {

@@ -89,6 +89,34 @@ public sealed class ClientShareTests
     }
 
     [Fact]
+    public void A_rival_that_is_busy_only_at_a_backup_piles_up_no_debt_there()
+    {
+        for (var turn = 0; turn < 200; turn++)
+        {
+            Call(times: 100);
+            _shares.Charge(Make.Client(2), new(100 * Millisecond, IsOrderedByPeer: true));
+        }
+
+        Assert.True(IsThrottled(2));
+        Call(times: 510);
+        Assert.False(IsThrottled(2));
+    }
+
+    [Fact]
+    public void A_distant_light_writer_is_not_busy_although_it_always_waits()
+    {
+        for (var number = 3; number < 100; number++)
+        {
+            _time.Advance(50 * Millisecond);
+            _shares.OnAsked(Make.Id(number), isRead: false);
+            _time.Advance(50 * Millisecond);
+            _shares.OnAnswered(Make.Id(number - 2), Now);
+        }
+
+        Assert.False(_shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+    }
+
+    [Fact]
     public void A_client_cannot_save_up_for_a_burst()
     {
         Call(times: 50);
