@@ -272,7 +272,7 @@ public sealed class ServiceJobTests : IDisposable
         Clients.Charge(Make.Client(2), new(TimeSpan.FromSeconds(3)));
 
         Assert.True(IsThrottled(2));
-        _time.Advance(TimeLimits.Turn);
+        _time.Advance(TimeLimits.TrialSlice);
         Assert.False(IsThrottled(2));
     }
 
