@@ -131,6 +131,23 @@ public sealed class CallCostTests
     }
 
     [Fact]
+    public void The_ids_that_a_batch_will_delete_are_prefetched()
+    {
+        var replica = new CostedReplica(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch));
+        var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100);
+        replica.Write(ForKeys(pay, 0, Calls, idPrefix: "old"));
+        replica.Restart();
+        replica.Now = replica.Now.Plus(TimeSpan.FromDays(2));
+        var payment = ForKeys(pay, 0, count: 1);
+
+        replica.Prefetch(payment);
+        var cost = replica.Measure(calls: 1, () => replica.Write(payment));
+
+        Assert.InRange(cost.RowsRead, 0, Calls / 2);
+        Assert.Empty(replica.Values.RangeBytes(IdempotencyStore.Prefix));
+    }
+
+    [Fact]
     public void An_entry_of_a_history_takes_as_much_of_the_quota_as_its_guide_says()
     {
         Assert.Equal(158, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);

@@ -45,6 +45,9 @@ internal sealed class CostedReplica
 
     public ServiceState Values { get; }
 
+    /// <summary>The time of the next batch.</summary>
+    public Instant Now { get; set; } = new(1);
+
     /// <summary>The bytes that count towards the quota.</summary>
     public long Size => _state.Size;
 
@@ -59,7 +62,11 @@ internal sealed class CostedReplica
     public void Prefetch(ReadOnlyMemory<byte>[] operations)
     {
         var service = (IPrefetchedService)_state.Services[0];
-        foreach (var keys in service.PredictKeys(operations.Select(static bytes => (Caller, bytes)), _state.Caches[0]))
+        var rounds = service.PredictKeys(operations.Select(static bytes => (Caller, bytes)), _state.Caches[0]);
+        var expiring = service.PredictExpiring(Now, operations.Length, keys =>
+            _state.Checkpoint.Rows.Scan(_state.Caches[0].Table, keys)
+        );
+        foreach (var keys in rounds.Append(expiring))
             _state.Caches[0].LoadAll([.. keys], _state.Checkpoint, _state.Checkpoint.Rows);
     }
 
@@ -84,9 +91,9 @@ internal sealed class CostedReplica
     public void Write(ReadOnlyMemory<byte>[] operations)
     {
         var sequence = _state.LastExecuted.Next;
-        var session = SessionId.Create(new Instant(0).Plus(TimeSpan.FromMinutes(5)), 1);
+        var session = SessionId.Create(Now.Plus(TimeSpan.FromMinutes(5)), 1);
         var request = new Core.Request(new(Caller, session, sequence.Value), Address(operations), new byte[1]);
-        var trial = Drafts.Try(_state, BatchEncoding.Encode(new(1), [request]), default);
+        var trial = Drafts.Try(_state, BatchEncoding.Encode(Now, [request]), default);
         var batch = Drafts.Decide(trial);
         _outcomeBytes += batch.Outcome!.Outcomes.Sum(static outcome => outcome.Length);
         _state.Execute(sequence, batch, default, default, new(), InlineScheduler.Instance, trial, isOwnProposal: false);

@@ -78,7 +78,10 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
                     service is IEndorsedService && batch.Outcome is { } outcome
                         ? [ReplacedKeys(outcome)]
                         : service.PredictKeys(operations, caches[index]);
-                Load(caches[index], rounds, checkpoint, rows);
+                var expiring = service.PredictExpiring(batch.Timestamp, addressed.Count(), keys =>
+                    rows.Scan(caches[index].Table, keys)
+                );
+                Load(caches[index], rounds.Append(expiring), checkpoint, rows);
             }
         }
         catch (DamagedStateException)

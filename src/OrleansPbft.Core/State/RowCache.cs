@@ -25,6 +25,8 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     private long _bytes;
     private long _misses;
 
+    public byte Table => table;
+
     public long MaxBytes => maxBytes;
 
     /// <summary>How many keys were looked up in the checkpoint's rows. Replicas differ in this number.</summary>

@@ -183,6 +183,12 @@ internal sealed class ReplicatedGrainService(
         RowCache cache
     ) => new RowPredictor(classes, cache).Predict(operations);
 
+    IEnumerable<byte[]> IPrefetchedService.PredictExpiring(
+        Instant now,
+        int operations,
+        Func<KeyRange, IEnumerable<Row>> scan
+    ) => _applier.CallIds.Predict(now, operations, scan);
+
     string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
 
     string? IDomainSource.AuthorOf(ReadOnlySpan<byte> operation) =>

@@ -18,6 +18,7 @@ internal sealed class CallIdSweeper(ServiceState state)
 
     private const string TotalKey = IdempotencyStore.Rooms + "all";
     private const int TimeDigits = 19;
+    private const int SmallIdBytes = 110; // only for predictions
     private const int ListOverheadBytes = 85; // the key and the names of a list
 
     /// <summary>A list ends at this size, which is about 300 small ids. Any batch may delete as much.</summary>
@@ -28,7 +29,7 @@ internal sealed class CallIdSweeper(ServiceState state)
 
     private readonly List<(Instant ExpiresAt, ReadOnlyMemory<byte> Key, int Bytes)> _spent = []; // in this batch
     private Instant? _batchTime; // null until this batch has an outcome
-    private Instant _firstExpiry = Instant.Never; // of all stored lists
+    private long _first = Instant.Never.Microseconds;
     private ClientId? _crowded;
     private volatile CallIdUsage _usage = new();
 
@@ -36,13 +37,49 @@ internal sealed class CallIdSweeper(ServiceState state)
 
     /// <summary>When an idle cluster should poll, in microseconds. The delay lets one poll delete many lists.</summary>
     public long? PollDue =>
-        _firstExpiry == Instant.Never ? null : _firstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
+        FirstExpiry == Instant.Never ? null : FirstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
+
+    /// <summary>When the first stored list expires. Any thread may read it.</summary>
+    private Instant FirstExpiry
+    {
+        get => new(Volatile.Read(ref _first));
+        set => Volatile.Write(ref _first, value.Microseconds);
+    }
+
+    /// <inheritdoc cref="IPrefetchedService.PredictExpiring"/>
+    public IEnumerable<byte[]> Predict(Instant now, int operations, Func<KeyRange, IEnumerable<Row>> scan)
+    {
+        var first = FirstExpiry;
+        if (now < first)
+            yield break;
+        var budget = PieceBytes + (2L * operations * SmallIdBytes);
+        foreach (var row in scan(new(PrefixAt(first), KeyRange.OfPrefix(PrefixAt(now)).To)))
+        {
+            ExpiryList list;
+            try
+            {
+                list = StoredRecords.Decode<ExpiryList>(row.Value);
+            }
+            catch (OperationRejectedException)
+            {
+                break; // the list is damaged, which the sweep will report
+            }
+
+            foreach (var key in KeysOf(list))
+                yield return Encoding.UTF8.GetBytes(key);
+            if ((budget -= list.Bytes) <= 0)
+                break;
+        }
+
+        static byte[] PrefixAt(Instant time) =>
+            Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{Prefix}{time.Microseconds:D19}"));
+    }
 
     public void OnRestored()
     {
         _spent.Clear();
         _batchTime = null;
-        _firstExpiry = state.RangeBytes(Prefix).Select(static list => ExpiryOf(list.Key)).FirstOrDefault(Instant.Never);
+        FirstExpiry = state.RangeBytes(Prefix).Select(static list => ExpiryOf(list.Key)).FirstOrDefault(Instant.Never);
         _usage = _usage with { Bytes = state.Get<long>(TotalKey) };
     }
 
@@ -69,11 +106,11 @@ internal sealed class CallIdSweeper(ServiceState state)
         if (_batchTime is not { } now)
             return false;
         _batchTime = null;
-        if (_spent.Count == 0 && now < _firstExpiry)
+        if (_spent.Count == 0 && now < FirstExpiry)
             return false;
 
         var added = SaveLists(now);
-        var deleted = now < _firstExpiry ? 0 : Sweep(now, budget: PieceBytes + (2 * added));
+        var deleted = now < FirstExpiry ? 0 : Sweep(now, budget: PieceBytes + (2 * added));
         var total = state.Get<long>(TotalKey) + added - deleted;
         if (total > 0)
             state.Put(TotalKey, total);
@@ -96,6 +133,12 @@ internal sealed class CallIdSweeper(ServiceState state)
 
     private static Instant ExpiryOf(string list) =>
         new(long.Parse(list.AsSpan(Prefix.Length, TimeDigits), CultureInfo.InvariantCulture));
+
+    private static IEnumerable<string> KeysOf(ExpiryList list)
+    {
+        for (var at = 0; at < list.Ids.Length; at += IdempotencyStore.HashBytes)
+            yield return IdempotencyStore.KeyOf(list.Ids.AsSpan(at, IdempotencyStore.HashBytes));
+    }
 
     private long SaveLists(Instant now)
     {
@@ -132,20 +175,20 @@ internal sealed class CallIdSweeper(ServiceState state)
             ),
             new ExpiryList(bytes, hashes)
         );
-        _firstExpiry = Instant.Min(_firstExpiry, expiry);
+        FirstExpiry = Instant.Min(FirstExpiry, expiry);
     }
 
     private long Sweep(Instant now, long budget)
     {
         List<(string Key, ExpiryList List)> due = [];
         var deleted = 0L;
-        var from = _firstExpiry.Microseconds.ToString("D19", CultureInfo.InvariantCulture); // skips the tombstones
-        _firstExpiry = Instant.Never;
+        var from = FirstExpiry.Microseconds.ToString("D19", CultureInfo.InvariantCulture); // skips the tombstones
+        FirstExpiry = Instant.Never;
         foreach (var (key, bytes) in state.RangeBytes(Prefix, from))
         {
             if (deleted >= budget || ExpiryOf(key) > now)
             {
-                _firstExpiry = ExpiryOf(key);
+                FirstExpiry = ExpiryOf(key);
                 break;
             }
 
@@ -157,8 +200,8 @@ internal sealed class CallIdSweeper(ServiceState state)
         foreach (var (key, list) in due)
         {
             // An id that was spent again after its expiry stays, and is in a later list too.
-            for (var at = 0; at < list.Ids.Length; at += IdempotencyStore.HashBytes)
-                store.TryFree(IdempotencyStore.KeyOf(list.Ids.AsSpan(at, IdempotencyStore.HashBytes)));
+            foreach (var id in KeysOf(list))
+                store.TryFree(id);
             state.Delete(key);
         }
 

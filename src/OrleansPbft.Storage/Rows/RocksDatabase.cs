@@ -215,6 +215,7 @@ internal sealed class RocksDatabase : IDisposable
         nint error = 0;
         rocksdb_flush(_db, Flushing, ref error);
         ThrowIf(error);
+        TrimMemory();
     }
 
     /// <summary>Makes a copy in a directory that does not exist yet. It shares the files, by hard links.</summary>

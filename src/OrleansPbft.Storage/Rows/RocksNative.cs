@@ -13,6 +13,13 @@ internal static unsafe partial class RocksNative
 {
     private const string Library = "rocksdb";
 
+    /// <summary>The address of glibc's malloc_trim; 0 with another C library.</summary>
+    private static readonly nint MallocTrim =
+        OperatingSystem.IsLinux()
+        && NativeLibrary.TryGetExport(NativeLibrary.GetMainProgramHandle(), "malloc_trim", out var address)
+            ? address
+            : 0;
+
     static RocksNative() => NativeLibrary.SetDllImportResolver(typeof(RocksNative).Assembly, Resolve);
 
 #pragma warning disable IDE1006 // the names are those of the header
@@ -218,6 +225,17 @@ internal static unsafe partial class RocksNative
     public static partial void rocksdb_checkpoint_object_destroy(nint checkpoint);
 
 #pragma warning restore IDE1006
+
+    /// <summary>Returns freed native memory to the operating system.</summary>
+    /// <remarks>
+    /// glibc has up to eight arenas for each core, and each keeps what was freed below its last live block. Any thread of
+    /// the pool may write, so in time each arena would hold the memory of a write batch and of the write buffers.
+    /// </remarks>
+    public static void TrimMemory()
+    {
+        if (MallocTrim != 0)
+            _ = ((delegate* unmanaged<nuint, int>)MallocTrim)(0);
+    }
 
     /// <summary>
     /// Loads the musl build of the library on systems such as Alpine. The NuGet package ships that build under a
