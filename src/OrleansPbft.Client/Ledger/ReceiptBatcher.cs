@@ -17,7 +17,7 @@ internal sealed class ReceiptBatcher(IPbftClient client)
     /// <param name="index">Must come from an accepted reply, because a missing entry fails its neighbours too.</param>
     public Task<Receipt> GetAsync(long index, CancellationToken cancellationToken)
     {
-        var waiter = new Waiter(index, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        var waiter = new Waiter(index, new());
         bool wasRunning;
         lock (_gate)
         {
@@ -29,9 +29,13 @@ internal sealed class ReceiptBatcher(IPbftClient client)
         // One reply ends many calls, whose continuations are in the thread pool's queue. A round that began at once
         // would serve only the first of them. Its failures go to the waiters.
         if (!wasRunning)
-            ThreadPool.UnsafeQueueUserWorkItem(static batcher => _ = batcher.RunAsync(), this, preferLocal: false);
+            Enqueue(() => _ = RunAsync());
         return waiter.Receipt.Task.WaitAsync(cancellationToken);
     }
+
+    /// <summary>Uses the thread pool's global queue, on whose order <see cref="CallQueue{TCall}.Pause"/> relies too.</summary>
+    private static void Enqueue(Action work) =>
+        ThreadPool.UnsafeQueueUserWorkItem(static work => work(), work, preferLocal: false);
 
     private async Task RunAsync()
     {
@@ -61,12 +65,12 @@ internal sealed class ReceiptBatcher(IPbftClient client)
         {
             var receipts = await CollectAsync(Array.ConvertAll(waiters, static waiter => waiter.Index));
             foreach (var (waiter, receipt) in waiters.Zip(receipts))
-                waiter.Receipt.SetResult(receipt);
+                Enqueue(() => waiter.Receipt.SetResult(receipt));
         }
         catch (Exception failure)
         {
             foreach (var waiter in waiters)
-                waiter.Receipt.SetException(failure);
+                Enqueue(() => waiter.Receipt.SetException(failure));
         }
     }
 

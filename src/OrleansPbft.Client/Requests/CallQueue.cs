@@ -35,7 +35,8 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
-    /// usually call again at once. Without the pause, the first new call would be sent alone.
+    /// usually call again at once. Without the pause, the first new call would be sent alone. Also true after
+    /// <see cref="Pause"/>.
     /// </summary>
     public bool IsPaused { get; private set; }
 
@@ -140,7 +141,14 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
             _calls.EndTurn(calls[ran - 1].User);
         AdjustSize(calls.Length, outcome);
         _answered = IsPaused ? _answered + ran : ran;
-        if (IsPaused || calls.Length == 1)
+        if (calls.Length > 1)
+            Pause();
+    }
+
+    /// <summary>Holds calls back until the thread pool has begun the work that is in its queue now.</summary>
+    public void Pause()
+    {
+        if (IsPaused)
             return;
         IsPaused = true;
         ResumeAfter(MaxYields);
