@@ -13,7 +13,7 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
     /// <summary>One compaction or one long request can decide a short window. A lower ratio is measured for longer.</summary>
     private const double Doubtful = 0.42;
 
-    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(30);
 
     /// <summary>The silos compile their hot code during this time.</summary>
     private static readonly TimeSpan WarmUp = TimeSpan.FromSeconds(60);
@@ -86,7 +86,7 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
         await stop.CancelAsync();
         await federation.ForgiveDebtsUntilAsync(attacking);
         var executed = await attacking;
-        await federation.WaitForScheduledWorkAsync();
+        await federation.ForgiveDebtsUntilAsync(federation.WaitForScheduledWorkAsync());
         CallerReport[] reports = [lead, during, await callers.AskAsync<CallerReport>(), await MeasureAsync(Lead)];
         var step = await federation.TakeLongestStepAsync();
         var after = await MeasureAsync(Pause);

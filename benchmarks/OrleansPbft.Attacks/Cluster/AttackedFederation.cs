@@ -118,6 +118,8 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
             isDrained = await Task.WhenAny(drained, Task.Delay(50)) == drained;
             await Task.WhenAll(_silos.Select(static silo => silo.AskAsync<bool>(nameof(ProbedSilo.ForgiveDebts))));
         }
+
+        await drained;
     }
 
     /// <summary>Runs a preparation that several attacks share, unless it has run.</summary>

@@ -104,7 +104,10 @@ internal sealed class ShareGroup : Shareholder
             member.Work.LimitTo(limit);
         if (rival is null)
             return false;
-        _allPaidAt = Instant.Max(_allPaidAt, member.Work.ThrottledUntil);
+
+        // Nobody catches up with scheduled work, which has no callers. A client could otherwise earn credit by causing it.
+        if (member is not ShareGroup { _callers: [] })
+            _allPaidAt = Instant.Max(_allPaidAt, member.Work.ThrottledUntil);
         var least = member.IsBusy(time)
             ? Instant.Min(member.Work.ThrottledUntil, rival.Work.ThrottledUntil)
             : rival.Work.ThrottledUntil;

@@ -133,11 +133,10 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
         {
             var revision = Values.Revision;
             new HistorySweeper(Values).Sweep(_lastCalledAt);
-            clock?.OnPolled(
-                NextDue,
-                hasRun: hasSwept || Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled)
-            );
+            var hasRun =
+                hasSwept || Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled);
             _store.Purge();
+            clock?.OnPolled(NextDue, hasRun);
         }
         else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
         {

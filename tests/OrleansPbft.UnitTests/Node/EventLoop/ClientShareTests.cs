@@ -116,10 +116,13 @@ public sealed class ClientShareTests
         Assert.False(_shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
     }
 
-    [Fact]
-    public void A_client_cannot_save_up_for_a_burst()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(900)]
+    public void A_client_cannot_save_up_for_a_burst(int scheduledMilliseconds)
     {
         Call(times: 50);
+        _shares.ChargeScheduledWork(new(scheduledMilliseconds * Millisecond));
         _shares.Charge(Make.Client(2), new(Millisecond));
         Call(times: 2000);
 
