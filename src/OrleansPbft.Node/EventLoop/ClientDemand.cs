@@ -32,6 +32,7 @@ internal sealed class ClientDemand
     private (RequestId Id, Instant AskedAt)? _request; // the newest, if it has no answer
     private (RequestId Id, Instant AskedAt)? _read;
     private (RequestId Id, Instant AskedAt)? _timed; // on the working clock; only one, so that no delay counts twice
+    private TimeSpan _timedAge;
     private TimeSpan _patience = MinPatience; // at SeenAt
     private TimeSpan _idleWhenSeen;
     private Instant _answeredAt;
@@ -57,6 +58,8 @@ internal sealed class ClientDemand
             SeenAt = Instant.Min(SeenAt.Plus(age), time.Listening);
         Settle(time, earned: TimeSpan.Zero);
         _isThinking = false;
+        if (_timed is null)
+            _timedAge = age;
         if (isRead)
             _read = (id, time.Listening);
         else if (_request?.Id is not { } newest || newest.Session != id.Session || newest.Number < id.Number)
@@ -77,7 +80,7 @@ internal sealed class ClientDemand
         if (now > _answeredAt)
             Settle(time, earned: TimeLimits.ThinkTime);
         if (_timed is { } timed && timed.Id == id)
-            Settle(time, earned: DelayFraction * time.Working.Since(timed.AskedAt));
+            Settle(time, earned: EarnedBy(time.Working.Since(timed.AskedAt)));
         (_answeredAt, _isThinking) = (now, true);
         if (_timed?.Id == id || _timed?.AskedAt < time.Working.Plus(-TimeLimits.ClientActivity))
             _timed = null;
@@ -94,6 +97,13 @@ internal sealed class ClientDemand
         Settle(time, earned: TimeSpan.Zero);
         SeenAt = Instant.Max(SeenAt, time.Listening.Plus(wait));
     }
+
+    /// <remarks>
+    /// After a long turn, a client also waits for the slower replicas. If it were not anticipated meanwhile, the next long
+    /// turn would begin, and it would never become busy again. So a request of many calls then earns its age too.
+    /// </remarks>
+    private TimeSpan EarnedBy(TimeSpan delay) =>
+        TimeSpans.Max(DelayFraction * delay, TimeSpans.Min(_timedAge, delay - TimeLimits.Turn));
 
     private bool IsWaiting(in ShareTime time) =>
         (_request ?? _read) is not null && time.Listening.Since(SeenAt) <= TimeLimits.LongestJob;

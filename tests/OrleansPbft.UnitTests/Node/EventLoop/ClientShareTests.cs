@@ -30,11 +30,13 @@ public sealed class ClientShareTests
     }
 
     [Theory]
-    [InlineData(250, false)]
-    [InlineData(1000, true)]
-    public void A_starved_client_is_busy_for_a_moment(int waited, bool isBusy)
+    [InlineData(300, 2, false)]
+    [InlineData(1000, 2, true)]
+    [InlineData(250, 128, false)]
+    [InlineData(300, 128, true)]
+    public void A_starved_client_is_busy_for_a_moment(int waited, int age, bool isBusy)
     {
-        _shares.OnAsked(Make.Id(1), isRead: false);
+        _shares.OnAsked(Make.Id(1), isRead: false, age * Millisecond);
         _time.Advance(waited * Millisecond);
         _shares.OnAnswered(Make.Id(1), Now);
 
