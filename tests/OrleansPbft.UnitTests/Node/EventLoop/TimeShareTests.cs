@@ -154,6 +154,31 @@ public sealed class TimeShareTests
         Assert.Equal(Make.Client(2), Assert.Single(Assert.Single(_work.Proposals).Batch.Requests).Id.Client);
     }
 
+    [Fact]
+    public void The_leader_holds_back_a_queued_request_for_as_long_as_its_client_yields()
+    {
+        RunFor(100 * Millisecond, KeepFirstClientBusy);
+        for (var number = 1; number <= 2; number++)
+        {
+            Deliver(Make.Request(number, client: 2, operations: "0"));
+            _node.Run();
+        }
+
+        Clients.Charge(Make.Client(2), new(400 * Millisecond));
+        Commit(_work.Proposals.Dequeue());
+
+        RunFor(300 * Millisecond, KeepFirstClientBusy);
+        Assert.Empty(_work.Proposals);
+        RunFor(100 * Millisecond, KeepFirstClientBusy);
+        Assert.Single(_work.Proposals);
+
+        void KeepFirstClientBusy()
+        {
+            Clients.OnAsked(Make.Id(1, client: 1), isRead: true);
+            Clients.OnAnswered(Make.Id(1, client: 1), _node.Context.Clock.Now);
+        }
+    }
+
     [Theory]
     [InlineData(0, true)]
     [InlineData(2, false)]
