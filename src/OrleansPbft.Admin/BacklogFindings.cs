@@ -70,7 +70,7 @@ internal static class BacklogFindings
             yield return new(
                 "call-ids-of-client",
                 null,
-                $"The client {client} has no name, and has used more than half of its room for call ids.",
+                $"The client {client} has no name, and has used more than half of its room for call ids. Once that is full, its calls with ids are refused.",
                 "If that client is yours, give it a name with 'pbft grains roles set'. That lifts its limit."
             );
         }

@@ -150,6 +150,11 @@ internal static class Doctor
                         storage.SizeBytes >= storage.QuotaBytes
                             ? "It is full: most writes are refused."
                             : "Once it is full, most writes will be refused."
+                    )
+                    + (
+                        storage.CallIdBytes >> 20 is > 0 and var ids
+                            ? Invariant($" About {ids:N0} MiB are call ids, which only their expiry frees.")
+                            : ""
                     ),
                 "Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB."
             );

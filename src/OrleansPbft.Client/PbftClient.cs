@@ -78,8 +78,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _keyPair = keyPair;
         _route = follower.Current;
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
-        _requests = new(_context);
-        _reads = new(_context);
+        var recent = new RecentCalls();
+        _requests = new(_context, recent);
+        _reads = new(_context, recent);
         _polls = new(_context);
         _receipts = new(this, () => _context, follower.Sources);
         follower.Add(Enter);

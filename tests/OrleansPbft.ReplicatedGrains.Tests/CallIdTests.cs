@@ -81,6 +81,17 @@ public sealed class CallIdTests
     }
 
     [Fact]
+    public void The_forecast_is_right_within_a_minute_of_a_start()
+    {
+        var usage = new CallIdUsage();
+
+        for (var second = 0; second < 60; second++, _grains.Wait(TimeSpan.FromSeconds(1)))
+            usage = usage.With(bytes: 100, _grains.Now, _grains.Now.Plus(TimeSpan.FromHours(1)));
+
+        Assert.InRange(usage.ForecastAt(_grains.Now) / (100 * 3600), 0.99, 1.01);
+    }
+
+    [Fact]
     public void The_forecast_is_the_size_at_which_ids_level_off()
     {
         for (var call = 0; call < 120; call++)

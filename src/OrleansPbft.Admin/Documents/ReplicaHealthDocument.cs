@@ -143,8 +143,8 @@ public sealed record StateStorageDocument
     public long? CallIdBytes { get; init; }
 
     /// <summary>
-    /// Where <see cref="CallIdBytes"/> will level off at the rate of about the last ten minutes. It begins at 0 after a
-    /// restart. Null without replicated grains.
+    /// Where <see cref="CallIdBytes"/> will level off at the rate of about the last ten minutes. It is too low for 10 s
+    /// after a restart or a new epoch. Null without replicated grains.
     /// </summary>
     public long? CallIdForecastBytes { get; init; }
 

@@ -8,7 +8,7 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <param name="timer">Is set for when a paced user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
-internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, DeadlineTimer timer, Action onResumed)
+internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, DeadlineTimer timer, SlowUsers slowUsers, Action onResumed)
     where TCall : QueuedCall
 {
     /// <summary>How many times a pause yields to other thread-pool work before the queue resumes.</summary>
@@ -18,7 +18,6 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     private const int MaxStragglerYields = 32;
 
     private readonly RoundRobin<int, QueuedCall> _calls = new();
-    private readonly SlowUsers _slowUsers = new();
     private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
     private int _answered; // the calls whose callers this pause waits for
     private int _returned; // the calls that were added during this pause
@@ -47,7 +46,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
 
     public void Add(TCall call)
     {
-        _slowUsers.OnCalled(call);
+        slowUsers.OnCalled(call);
         if (IsPaused)
             _returned++;
         _calls.Add(call.User, call.Node = new(call));
@@ -59,7 +58,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
         for (var left = _calls.Parties; left > 0; left--)
         {
             var user = _calls.Next.Party;
-            var due = _slowUsers.IsIsolated(user, now) ? _slowUsers.NextTurnOf(user) : now;
+            var due = slowUsers.IsIsolated(user, now) ? slowUsers.NextTurnOf(user) : now;
             if (due <= now)
                 return true;
             timer.FireBy(due, now);
@@ -91,9 +90,9 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     public TCall[] Take(Instant now, out bool isShared)
     {
         var first = (TCall)_calls.Next.Item;
-        var isIsolated = _slowUsers.IsIsolated(first.User, now);
+        var isIsolated = slowUsers.IsIsolated(first.User, now);
         if (isIsolated)
-            _slowUsers.OnIsolated(first);
+            slowUsers.OnIsolated(first);
         isShared = MayShare(first);
         TCall[] taken = isShared && !isIsolated && Count > 1 ? Gather(first, now) : [first];
         foreach (var call in taken)
@@ -109,7 +108,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     /// <summary>Notes that the replicas took too long for these calls, so that later requests are smaller.</summary>
     public void OnTimedOut(TCall[] calls)
     {
-        _slowUsers.OnEnded(calls, isCut: true, hasFailed: false, context().Now);
+        slowUsers.OnEnded(calls, isCut: true, hasFailed: false, context().Now);
         if (calls.Length > 1)
             _maxShared = Math.Min(_maxShared, calls.Length / 2);
     }
@@ -133,7 +132,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
         var hasFailed = outcome.Results.Any(static result =>
             result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
         );
-        _slowUsers.OnEnded(new(calls, 0, ran), isCut: ran < calls.Length, hasFailed, context().Now);
+        slowUsers.OnEnded(new(calls, 0, ran), isCut: ran < calls.Length, hasFailed, context().Now);
         if (!MayShare(calls[0]))
             return;
         Requeue(calls); // skips the calls that have ended
@@ -158,7 +157,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
     {
         List<TCall> gathered = [];
         var bytes = 0L;
-        foreach (var call in _calls.InTurns(user => !_slowUsers.IsIsolated(user, now)))
+        foreach (var call in _calls.InTurns(user => !slowUsers.IsIsolated(user, now)))
         {
             if (!MayJoin(call, first))
                 continue;

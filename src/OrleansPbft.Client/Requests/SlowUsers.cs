@@ -11,7 +11,7 @@ namespace OrleansPbft.Client;
 /// is suspect, and its user gets a debt, which time and quick calls pay off. A user who is suspect again before that is
 /// <em>isolated</em> until the debt is paid: each call has a request of its own, whose latency shows what the call costs.
 /// </remarks>
-internal sealed class SlowUsers
+internal sealed class SlowUsers(RecentCalls recent, bool isRead)
 {
     private const int MaxSuspects = 1024;
 
@@ -21,16 +21,10 @@ internal sealed class SlowUsers
     /// <summary>A debt outlasts the rest, so that the user's next calls are isolated too.</summary>
     private const int DebtFactor = 4;
 
-    /// <summary>The usual latency follows a faster request at once, and slower requests over about this many.</summary>
-    private const int Smoothing = 32;
-
     private readonly Dictionary<
         int,
         (bool IsIsolated, Instant PaidAt, Instant RestsUntil, Instant DelayEnded)
     > _suspects = [];
-    private TimeSpan? _usualLatency;
-    private (int User, Instant ActiveUntil) _latest;
-    private Instant _previousActiveUntil; // of the latest user other than that
     private QueuedCall? _isolatedCall;
     private Instant _isolatedDelayEnded;
 
@@ -41,23 +35,16 @@ internal sealed class SlowUsers
     /// of another.
     /// </summary>
     public Instant NextTurnOf(int user) =>
-        Instant.Min(OthersActiveUntil(user), IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil);
+        Instant.Min(recent.OthersActiveUntil(user), IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil);
 
     /// <summary>Nobody is isolated unless other users are active.</summary>
     public bool IsIsolated(int user, Instant now) =>
         _suspects.TryGetValue(user, out var suspect)
         && suspect.IsIsolated
         && now < suspect.PaidAt
-        && now < OthersActiveUntil(user);
+        && now < recent.OthersActiveUntil(user);
 
-    public void OnCalled(QueuedCall call)
-    {
-        if (call.User == QueuedCall.NoUser)
-            return;
-        if (call.User != _latest.User)
-            _previousActiveUntil = _latest.ActiveUntil;
-        _latest = (call.User, call.Submitted.Plus(TimeLimits.ClientThrottle));
-    }
+    public void OnCalled(QueuedCall call) => recent.OnCalled(call, isRead);
 
     public void OnIsolated(QueuedCall call) => _isolatedCall = call;
 
@@ -69,11 +56,11 @@ internal sealed class SlowUsers
     {
         var last = ran[^1];
         var latency = now.Since(last.TakenAt);
-        var usual = _usualLatency ?? latency;
+        var usual = recent.UsualLatencyOf(ran, isRead, now);
         var delay = hasFailed ? TimeSpans.Max(latency, TimeLimits.Turn) : latency - usual;
         var isSlow = hasFailed || delay >= TimeSpans.Max(usual, TimeLimits.LongCall);
         if (last != _isolatedCall)
-            _usualLatency = TimeSpans.Min(latency, usual + ((latency - usual) / Smoothing));
+            recent.OnAnswered(latency, isRead);
 
         var hasWaitedForIsolated =
             last != _isolatedCall && (IsIsolatedCallUnderWay || last.TakenAt < _isolatedDelayEnded);
@@ -82,8 +69,6 @@ internal sealed class SlowUsers
         else if (last.User != QueuedCall.NoUser && (isCut || hasFailed || !hasWaitedForIsolated))
             Suspect(last, TimeSpans.Max(delay, TimeLimits.LongCall), now);
     }
-
-    private Instant OthersActiveUntil(int user) => user == _latest.User ? _previousActiveUntil : _latest.ActiveUntil;
 
     private void Suspect(QueuedCall call, TimeSpan delay, Instant now)
     {

@@ -85,7 +85,7 @@ public sealed class DoctorTests
     [Theory]
     [InlineData(799, null)]
     [InlineData(800, "The state takes 800 of 1,000 MiB. Once it is full")]
-    [InlineData(1001, "The state takes 1,001 of 1,000 MiB. It is full: most writes are refused")]
+    [InlineData(1001, "The state takes 1,001 of 1,000 MiB. It is full: most writes are refused. About 7 MiB are call")]
     public void A_state_near_its_quota_is_reported_once_for_the_cluster(long mebibytes, string? cause)
     {
         // The replicas are never at quite the same batch.
@@ -97,7 +97,7 @@ public sealed class DoctorTests
                 {
                     Health = one.Health! with
                     {
-                        Storage = new() { SizeBytes = (mebibytes - one.Id) << 20, QuotaBytes = 1000L << 20 },
+                        Storage = new() { SizeBytes = (mebibytes - one.Id) << 20, QuotaBytes = 1000L << 20, CallIdBytes = 7 << 20 },
                     },
                 }
             );

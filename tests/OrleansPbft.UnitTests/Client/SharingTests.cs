@@ -346,6 +346,35 @@ public sealed class SharingTests : IAsyncDisposable
         await CallAsync('s', slow);
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_slow_reader_rests_for_writers_and_a_slow_writer_for_readers(bool slowUserReads)
+    {
+        await RunAsync('a', !slowUserReads, TimeSpan.Zero);
+        for (var call = 0; call < 3; call++)
+            await RunAsync('s', slowUserReads, 3 * TimeLimits.LongCall);
+
+        _ = Start('s', slowUserReads);
+
+        Assert.False(_test.Transport.TryNext(out _));
+
+        Task<OperationOutcome> Start(char user, bool isRead) => isRead ? Query(CallOf(user)) : Submit(CallOf(user));
+
+        async Task RunAsync(char user, bool isRead, TimeSpan latency)
+        {
+            var call = Start(user, isRead);
+            var sent = await _test.Transport.NextAsync();
+            _test.Time.Advance(latency);
+            while (_test.Transport.TryNext(out _)) { } // a slow read goes to further replicas
+            if (isRead)
+                AnswerRead(sent);
+            else
+                Answer(sent);
+            await call.InTime();
+        }
+    }
+
     [Fact]
     public async Task A_user_whose_calls_are_nearly_all_quick_never_rests()
     {

@@ -164,12 +164,12 @@ public sealed class TimeShareTests
             _node.Run();
         }
 
-        Clients.Charge(Make.Client(2), new(400 * Millisecond));
+        Clients.Charge(Make.Client(2), new(900 * Millisecond));
         Commit(_work.Proposals.Dequeue());
 
         RunFor(300 * Millisecond, KeepFirstClientBusy);
         Assert.Empty(_work.Proposals);
-        RunFor(100 * Millisecond, KeepFirstClientBusy);
+        RunFor(300 * Millisecond);
         Assert.Single(_work.Proposals);
 
         void KeepFirstClientBusy()
