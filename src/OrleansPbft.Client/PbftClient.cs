@@ -143,9 +143,6 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>True if the connection has ended for good, as when the silo serves another cluster by now.</summary>
     internal bool IsClosed => _context.Transport.State == TransportState.Closed;
 
-    /// <inheritdoc cref="CallQueue{TCall}.Pause"/>
-    internal void PauseRequests() => _requests.Pause();
-
     /// <inheritdoc/>
     /// <exception cref="ArgumentException">The cluster has no such service.</exception>
     public IPbftClient For(string service) => new OfService(this, Cluster.IndexOfService(service));

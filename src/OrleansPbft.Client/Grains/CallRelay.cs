@@ -19,7 +19,6 @@ public sealed class CallRelay : ICallRelay
 {
     internal const int MaxCallsOfSigner = 16;
 
-    private readonly IPbftClient _client;
     private readonly IPbftClient _grains;
     private readonly ClientId _id;
     private readonly ReceiptBatcher _receipts;
@@ -39,7 +38,6 @@ public sealed class CallRelay : ICallRelay
 
     internal CallRelay(IPbftClient client, ClientId id, TimeProvider? time = null)
     {
-        _client = client;
         _grains = client.For(GrainCall.Service);
         _id = id;
         _receipts = new(client);
@@ -126,8 +124,6 @@ public sealed class CallRelay : ICallRelay
     {
         try
         {
-            // A busy server has more tokens to verify. Otherwise the first two would each be a batch of their own.
-            (_client as PbftClient)?.PauseRequests();
             return (await _grains.SubmitAsync([token])).Results[0];
         }
         catch (ArgumentException tooLarge)

@@ -17,7 +17,7 @@ internal sealed class ReceiptBatcher(IPbftClient client)
     /// <param name="index">Must come from an accepted reply, because a missing entry fails its neighbours too.</param>
     public Task<Receipt> GetAsync(long index, CancellationToken cancellationToken)
     {
-        var waiter = new Waiter(index, new());
+        var waiter = new Waiter(index, new(TaskCreationOptions.RunContinuationsAsynchronously));
         bool wasRunning;
         lock (_gate)
         {
@@ -29,13 +29,9 @@ internal sealed class ReceiptBatcher(IPbftClient client)
         // One reply ends many calls, whose continuations are in the thread pool's queue. A round that began at once
         // would serve only the first of them. Its failures go to the waiters.
         if (!wasRunning)
-            Enqueue(() => _ = RunAsync());
+            ThreadPool.UnsafeQueueUserWorkItem(static batcher => _ = batcher.RunAsync(), this, preferLocal: false);
         return waiter.Receipt.Task.WaitAsync(cancellationToken);
     }
-
-    /// <summary>Uses the thread pool's global queue, on whose order <see cref="CallQueue{TCall}.Pause"/> relies too.</summary>
-    private static void Enqueue(Action work) =>
-        ThreadPool.UnsafeQueueUserWorkItem(static work => work(), work, preferLocal: false);
 
     private async Task RunAsync()
     {
@@ -65,12 +61,12 @@ internal sealed class ReceiptBatcher(IPbftClient client)
         {
             var receipts = await CollectAsync(Array.ConvertAll(waiters, static waiter => waiter.Index));
             foreach (var (waiter, receipt) in waiters.Zip(receipts))
-                Enqueue(() => waiter.Receipt.SetResult(receipt));
+                waiter.Receipt.SetResult(receipt);
         }
         catch (Exception failure)
         {
             foreach (var waiter in waiters)
-                Enqueue(() => waiter.Receipt.SetException(failure));
+                waiter.Receipt.SetException(failure);
         }
     }
 

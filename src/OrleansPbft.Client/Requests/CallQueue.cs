@@ -8,7 +8,13 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <param name="timer">Is set for when a paced user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
-internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, DeadlineTimer timer, SlowUsers slowUsers, Action onResumed)
+internal sealed class CallQueue<TCall>(
+    Func<ClientContext> context,
+    Lock gate,
+    DeadlineTimer timer,
+    SlowUsers slowUsers,
+    Action onResumed
+)
     where TCall : QueuedCall
 {
     /// <summary>How many times a pause yields to other thread-pool work before the queue resumes.</summary>
@@ -34,8 +40,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
 
     /// <summary>
     /// True for a moment after a shared request has completed, while its callers' continuations run. Those callers
-    /// usually call again at once. Without the pause, the first new call would be sent alone. Also true after
-    /// <see cref="Pause"/>.
+    /// usually call again at once. Without the pause, the first new call would be sent alone.
     /// </summary>
     public bool IsPaused { get; private set; }
 
@@ -140,14 +145,7 @@ internal sealed class CallQueue<TCall>(Func<ClientContext> context, Lock gate, D
             _calls.EndTurn(calls[ran - 1].User);
         AdjustSize(calls.Length, outcome);
         _answered = IsPaused ? _answered + ran : ran;
-        if (calls.Length > 1)
-            Pause();
-    }
-
-    /// <summary>Holds calls back until the thread pool has begun the work that is in its queue now.</summary>
-    public void Pause()
-    {
-        if (IsPaused)
+        if (IsPaused || calls.Length == 1)
             return;
         IsPaused = true;
         ResumeAfter(MaxYields);

@@ -148,13 +148,6 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    /// <inheritdoc cref="CallQueue{TCall}.Pause"/>
-    public void Pause()
-    {
-        lock (_gate)
-            _queue.Pause();
-    }
-
     /// <summary>Signs a request that has a number, and sends it.</summary>
     public void AuthenticateAndSend(OpenRequest request)
     {

@@ -35,7 +35,10 @@ internal sealed class SlowUsers(RecentCalls recent, bool isRead)
     /// of another.
     /// </summary>
     public Instant NextTurnOf(int user) =>
-        Instant.Min(recent.OthersActiveUntil(user), IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil);
+        Instant.Min(
+            recent.OthersActiveUntil(user),
+            IsIsolatedCallUnderWay ? Instant.Never : _suspects[user].RestsUntil
+        );
 
     /// <summary>Nobody is isolated unless other users are active.</summary>
     public bool IsIsolated(int user, Instant now) =>

@@ -97,7 +97,12 @@ public sealed class DoctorTests
                 {
                     Health = one.Health! with
                     {
-                        Storage = new() { SizeBytes = (mebibytes - one.Id) << 20, QuotaBytes = 1000L << 20, CallIdBytes = 7 << 20 },
+                        Storage = new()
+                        {
+                            SizeBytes = (mebibytes - one.Id) << 20,
+                            QuotaBytes = 1000L << 20,
+                            CallIdBytes = 7 << 20,
+                        },
                     },
                 }
             );
