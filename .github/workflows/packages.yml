@@ -13,6 +13,9 @@ jobs:
   tests:
     uses: ./.github/workflows/tests.yml
 
+  audit:
+    uses: ./.github/workflows/audit.yml
+
   pack:
     runs-on: ubuntu-24.04
     timeout-minutes: 30
@@ -35,7 +38,7 @@ jobs:
 
   # It runs none of the repository's code, because it has the key.
   publish:
-    needs: [tests, pack]
+    needs: [tests, audit, pack]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     environment: nuget
