@@ -189,7 +189,7 @@ internal sealed class BusinessReport : IDisposable
             rounds is null || others is null ? "-" : Turns.Ratio(rounds, others, static round => round.Rate);
     }
 
-    /// <summary>Prints the rows for grains in docs/guides/sizing.md.</summary>
+    /// <summary>Prints what a grain call costs a replica (docs/internals/performance.md).</summary>
     private void PrintCosts()
     {
         Console.WriteLine("\nWhat one call costs an average replica, in this checkout and the baseline:");

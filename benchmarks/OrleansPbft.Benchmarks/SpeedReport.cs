@@ -130,7 +130,7 @@ internal static class SpeedReport
         }
     }
 
-    /// <summary>Prints what one write costs one replica, against n and the number of callers (docs/guides/sizing.md).</summary>
+    /// <summary>Prints what one write costs one replica, against n and the number of callers.</summary>
     public static async Task MeasureSizingAsync(int[] sizes, int[] callerCounts)
     {
         Console.WriteLine(

@@ -7,13 +7,10 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>Summarizes a verified backup file, which holds the replicated state at one checkpoint.</summary>
-/// <param name="Cluster">
-/// The cluster's configuration history, up to the epoch of the saved state. An epoch is a period with one
-/// configuration.
-/// </param>
+/// <param name="Cluster">The cluster's configuration history, up to the epoch of the saved state.</param>
 /// <param name="Signers">
-/// The members (the organisations that run the replicas) that signed the checkpoint. Empty for the first state of an
-/// epoch, which <paramref name="Cluster"/> already certifies.
+/// The members that signed the checkpoint. Empty for the first state of an epoch, which <paramref name="Cluster"/>
+/// already certifies.
 /// </param>
 /// <param name="Entries">How many key-value entries the replicated services have stored.</param>
 internal sealed record BackupSummary(

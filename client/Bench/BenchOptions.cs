@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Bench;
 /// <summary>The options of a benchmark.</summary>
 internal sealed record BenchOptions
 {
-    /// <summary>How many clients there are, each with its own numbered series of requests (a session).</summary>
+    /// <summary>How many clients there are, each with its own session.</summary>
     public int Clients { get; init; } = 64;
 
     /// <summary>

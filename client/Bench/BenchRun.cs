@@ -96,9 +96,9 @@ internal sealed class BenchRun : IAsyncDisposable
         // All clients share one signature cache, because a replica signs a whole batch of replies with one signature.
         var verifier = new SignatureVerifier(new SignatureCache());
 
-        // In a federation (independent silos with one replica each), a connection authenticates with one client key,
-        // and a replica copies each reply to all connections of that key. So each connection gets a key of its own. If
-        // the cluster has an allow-list of clients, new keys would be refused, so there is a single connection.
+        // In a federation, a connection authenticates with one client key, and a replica copies each reply to all
+        // connections of that key. So each connection gets a key of its own. If the cluster has an access list of
+        // clients, new keys would be refused, so there is a single connection.
         var connections = cluster.Services.Contains(Core.IClientList.ServiceName)
             ? 1
             : Math.Min(_options.Connections, _options.Clients);

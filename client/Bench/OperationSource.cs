@@ -3,10 +3,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.ClientConsole.Bench;
 
-/// <summary>
-/// Makes the random operations of one client, in bundles: a bundle is the list of operations for one request. The same
-/// seed makes the same operations.
-/// </summary>
+/// <summary>Makes the random operations of one client, in bundles. The same seed makes the same operations.</summary>
 internal sealed class OperationSource
 {
     /// <summary>The most bytes that the result of a key-value operation has in addition to the value read.</summary>

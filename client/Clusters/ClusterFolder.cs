@@ -5,9 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// A folder with one subfolder for each member of a cluster, as 'keys init' creates it. A member is an organisation
-/// that runs one replica. Its subfolder has its keys, and the cluster file with the history of the cluster's
-/// configuration.
+/// A folder with one subfolder for each member of a cluster, as 'keys init' creates it. A subfolder has the member's
+/// keys and the cluster file.
 /// </summary>
 /// <param name="directory">The folder, as the user has named it.</param>
 internal sealed class ClusterFolder(DirectoryInfo directory)

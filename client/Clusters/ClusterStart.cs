@@ -6,15 +6,14 @@ namespace OrleansPbft.ClientConsole.Clusters;
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
     /// <summary>
-    /// The start of the message that a silo logs for each new configuration of the cluster, to name its replica or to
-    /// explain why it has none.
+    /// The start of the message that a silo logs in each new epoch, to name its replica or to explain why it has none.
     /// </summary>
     private const string Runs = "This silo runs ";
     private const string NoReplica = Runs + "no replica";
 
     /// <summary>
-    /// Appears in the log of a silo whose operator has declared the replica's write-ahead log lost. The silo runs a
-    /// replica again as soon as the cluster has accepted its new key for signing votes, so it is worth waiting for.
+    /// Appears in the log of a silo whose operator has declared the replica's journal lost. The silo runs a replica
+    /// again as soon as the cluster has accepted its new voting key, so it is worth waiting for.
     /// </summary>
     private const string Renewing = "new voting key";
 
@@ -23,10 +22,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
     public ClusterFolder Cluster { get; } = options.FolderOf(parse);
 
     /// <summary>Makes keys if there are none, and starts the silos that do not run.</summary>
-    /// <param name="names">
-    /// The names of the members (the organisations that each run one silo) whose silos are started. Empty for all
-    /// members.
-    /// </param>
+    /// <param name="names">The names of the members whose silos are started. Empty for all members.</param>
     /// <returns>The silos that this run has started.</returns>
     /// <exception cref="StartFailedException">A silo did not start.</exception>
     public async Task<SiloFolder[]> RunAsync(string[] names, CancellationToken cancelled)

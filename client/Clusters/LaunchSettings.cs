@@ -17,7 +17,7 @@ internal sealed record LaunchSettings(
     string[] Settings
 )
 {
-    /// <summary>Runs standard silos as a federation, in which the silos share no Orleans cluster.</summary>
+    /// <summary>Runs standard silos as a federation.</summary>
     public static LaunchSettings Default { get; } = new(IsOrleansCluster: false, [], "", []);
 
     /// <summary>Returns a copy of these settings that runs the given silo assembly.</summary>

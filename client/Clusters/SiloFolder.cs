@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// The folder of one silo, with the files through which the console communicates with the silo's parent process, the
+/// The folder of one silo, with the files through which the console communicates with the silo's
 /// <see cref="SiloSupervisor"/>.
 /// </summary>
 /// <param name="FullName">The absolute path of the folder.</param>

@@ -7,13 +7,12 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// Starts and stops several silos at once, and shows the progress. Each silo runs under a parent process, the
-/// <see cref="SiloSupervisor"/>, which writes the silo's log and holds a lock file while the silo runs.
+/// Starts and stops several silos at once, and shows the progress. Each silo runs under a <see cref="SiloSupervisor"/>.
 /// </summary>
 internal sealed partial class SiloLauncher(ConsoleIo io)
 {
     /// <summary>
-    /// How long a silo may take until it serves requests. The silo may first have to replay a long write-ahead log.
+    /// How long a silo may take until it serves requests. The silo may first have to replay a long journal.
     /// </summary>
     public static readonly TimeSpan StartTimeout = TimeSpan.FromMinutes(10);
 

@@ -5,9 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>
-/// The status of a member's silo, as read from its folder. A member is an organisation that runs one replica.
-/// </summary>
+/// <summary>The status of a member's silo, as read from its folder.</summary>
 /// <param name="Replica">
 /// The index of the member's replica; null if the member is not in the current configuration.
 /// </param>

@@ -5,10 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// ledger audit: copies the cluster's ledger (the append-only log of executed operations) into a folder, and checks
-/// that it has only grown.
-/// </summary>
+/// <summary>ledger audit: copies the cluster's ledger into a folder, and checks that it has only grown.</summary>
 internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool archivesBodies, ConsoleIo io)
 {
     /// <summary>How often --follow also checks the whole copy for damage.</summary>

@@ -77,7 +77,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         var client = await ConnectAsync(parse, cancellationToken);
         return client.Cluster.Services.Contains(GrainCall.Service)
             ? new(client)
-            : throw new UsageException("This cluster has no replicated grains. See docs/guides/grains.md.");
+            : throw new UsageException("This cluster has no replicated grains. See 'pbft docs grains'.");
     }
 
     /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>

@@ -24,7 +24,7 @@ internal sealed class ConsoleRoot : RootCommand
                 [
                     .. IfNamed("call", CallCommand.Create),
                     .. IfNamed("grains", GrainsCommand.Create),
-                    .. IfNamed("ledger", LedgerCommand.Create),
+                    .. IfNamed("ledger", LedgerCommands.Create),
                 ]
             ),
             new(
@@ -50,8 +50,11 @@ internal sealed class ConsoleRoot : RootCommand
                     .. IfNamed("keys", KeysCommand.Create),
                     .. IfNamed("members", MembersCommand.Create),
                     .. IfNamed("backup", BackupCommand.Create),
-                    .. IfNamed("completion", CompletionCommand.Create),
                 ]
+            ),
+            new(
+                "Get help",
+                [.. IfNamed("docs", DocsCommand.Create), .. IfNamed("completion", CompletionCommand.Create)]
             ),
         ];
         foreach (var command in Groups.SelectMany(static group => group.Commands))

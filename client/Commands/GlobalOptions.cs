@@ -71,7 +71,7 @@ internal sealed class GlobalOptions
 
     /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
     /// <exception cref="UsageException">
-    /// The address is invalid, or the target is a client folder that lists several independent silos (a federation).
+    /// The address is invalid, or the target is a federation's client folder.
     /// </exception>
     public Uri EndpointOf(ParseResult parse) =>
         TargetOf(parse).Endpoint

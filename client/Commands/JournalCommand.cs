@@ -4,10 +4,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// cluster journal: shows the journal (the write-ahead log) of a replica without changing it, even while the replica
-/// runs.
-/// </summary>
+/// <summary>cluster journal: shows the journal of a replica without changing it, even while the replica runs.</summary>
 internal static class JournalCommand
 {
     public static Command Create(CommandContext context) =>

@@ -7,10 +7,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// keys: makes and shows the keys and files of a federation, a cluster in which each member organisation runs one
-/// replica on its own silo.
-/// </summary>
+/// <summary>keys: makes and shows the keys and files of a federation.</summary>
 internal static class KeysCommand
 {
     private const int DefaultHttpPort = 5080;
@@ -129,7 +126,7 @@ internal static class KeysCommand
 
     /// <summary>
     /// Adds an option for the clients that are listed in the cluster's configuration, and that may add other clients to
-    /// the allow-list.
+    /// the access list.
     /// </summary>
     internal static Option<string[]> AddClients(Command command, string name) =>
         command.AddOption<string[]>(

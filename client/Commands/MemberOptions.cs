@@ -7,12 +7,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// The options of commands that act for a member, and what these commands have in common. A member is an organisation
-/// that runs one replica. Members change the cluster's configuration through proposals. A proposal takes effect when
-/// enough administrators have approved it and enough silos are ready, which begins a new epoch (a period with one
-/// configuration).
-/// </summary>
+/// <summary>The options of commands that act for a member, and what these commands have in common.</summary>
 /// <param name="signs">False for a command that does not need the administrator's key.</param>
 internal sealed class MemberOptions(CommandContext context, Command command, bool signs = true)
 {
@@ -42,9 +37,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         ];
 
     /// <summary>Connects to the cluster, and catches up with its current configuration.</summary>
-    /// <exception cref="UsageException">
-    /// The cluster is a local cluster (all replicas in one process), which has no members.
-    /// </exception>
+    /// <exception cref="UsageException">The cluster is a local cluster, which has no members.</exception>
     public static async Task<(ConfigurationClient Service, ClusterConfiguration Current)> ConnectAsync(
         CommandContext context,
         ParseResult parse,
@@ -104,15 +97,12 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
             : null;
 
-    /// <summary>
-    /// Gets the directory of the replica's write-ahead log (its journal) from the settings in the member's folder.
-    /// </summary>
+    /// <summary>Gets the directory of the replica's journal from the settings in the member's folder.</summary>
     public string JournalDirectoryOf(ParseResult parse) =>
         Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
 
     /// <summary>
-    /// Replaces the key with which the member's replica signs its votes. The member's administrator signs the change,
-    /// which begins a new epoch.
+    /// Replaces the member's voting key. The member's administrator signs the change, which begins a new epoch.
     /// </summary>
     /// <returns>The fingerprint of the new key.</returns>
     public async Task<string> RenewVotingKeyAsync(
@@ -146,7 +136,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     }
 
     /// <summary>Sets <see cref="ProposeAsync"/> as the action of the command, and returns the command.</summary>
-    public Command WithProposal(Action<ProposalDraft, ParseResult> change) =>
+    public Command WithProposal(Action<ConfigurationEdit, ParseResult> change) =>
         context.WithAction(command, (parse, cancelled) => ProposeAsync(parse, change, cancelled));
 
     /// <summary>Opens a proposal, which its proposer thereby approves.</summary>
@@ -155,19 +145,19 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     /// </param>
     public async Task<CommandOutput> ProposeAsync(
         ParseResult parse,
-        Action<ProposalDraft, ParseResult> change,
+        Action<ConfigurationEdit, ParseResult> change,
         CancellationToken cancelled
     )
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
-        var draft = new ProposalDraft(current, SelfIn(current, parse));
-        change(draft, parse);
-        var changes = ConfigurationChanges.Between(current.Settings, draft.Settings);
-        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), draft.Proposer.AdminKey);
-        var record = await service.ReadAsync(draft.Proposer.Name, cancelled);
-        var propose = Propose.Of(current, record, changes, draft.Proofs, admin) with
+        var edit = new ConfigurationEdit(current, SelfIn(current, parse));
+        change(edit, parse);
+        var changes = ConfigurationChanges.Between(current.Settings, edit.Settings);
+        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), edit.Proposer.AdminKey);
+        var record = await service.ReadAsync(edit.Proposer.Name, cancelled);
+        var propose = Propose.Of(current, record, changes, edit.Proofs, admin) with
         {
-            ClientProofs = [.. draft.ClientProofs.Select(static proof => $"{proof}")],
+            ClientProofs = [.. edit.ClientProofs.Select(static proof => $"{proof}")],
         };
         return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
     }
@@ -202,9 +192,13 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 
     /// <summary>Reads an open proposal.</summary>
     /// <exception cref="PbftOperationException">The proposal is not open. The message gives the reason.</exception>
-    public static async Task<Proposal> FindAsync(ConfigurationClient service, string id, CancellationToken cancelled)
+    public static async Task<ConfigurationProposal> FindAsync(
+        ConfigurationClient service,
+        string id,
+        CancellationToken cancelled
+    )
     {
-        var proposer = Proposal.ProposerOf(id);
+        var proposer = ConfigurationProposal.ProposerOf(id);
         var record = IClientList.IsName(proposer) ? await service.ReadAsync(proposer, cancelled) : null;
         return record?.Open is { } open && open.Id == id
             ? open
@@ -248,7 +242,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 }
 
 /// <summary>The new configuration of a proposal, while a command is still editing it.</summary>
-internal sealed class ProposalDraft(ClusterConfiguration current, Member proposer)
+internal sealed class ConfigurationEdit(ClusterConfiguration current, Member proposer)
 {
     public ClusterConfiguration Current => current;
 

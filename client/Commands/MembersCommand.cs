@@ -9,10 +9,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>
-/// members: shows the organisations that run the replicas and the past configurations (epochs), and proposes changes of
-/// members and keys.
-/// </summary>
+/// <summary>members: shows the members and the past epochs, and proposes changes of members and keys.</summary>
 internal static class MembersCommand
 {
     public static Command Create(CommandContext context)
@@ -58,7 +55,7 @@ internal static class MembersCommand
         var command = new Command("add", "Propose a new member.");
         var file = AddFile(command);
         return new MemberOptions(context, command).WithProposal(
-            (draft, parse) => draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName))
+            (edit, parse) => edit.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName))
         );
     }
 
@@ -66,7 +63,7 @@ internal static class MembersCommand
     {
         var command = new Command("remove", "Propose to remove a member.");
         var name = AddName(command);
-        return new MemberOptions(context, command).WithProposal((draft, parse) => draft.Remove(parse.GetValue(name)!));
+        return new MemberOptions(context, command).WithProposal((edit, parse) => edit.Remove(parse.GetValue(name)!));
     }
 
     private static Command CreateReplace(CommandContext context)
@@ -74,10 +71,10 @@ internal static class MembersCommand
         var command = new Command("replace", "Propose a new member in place of one.");
         var (name, file) = (AddName(command), AddFile(command));
         return new MemberOptions(context, command).WithProposal(
-            (draft, parse) =>
+            (edit, parse) =>
             {
-                draft.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
-                draft.Remove(parse.GetRequiredValue(name));
+                edit.Add(MemberFile.Load(parse.GetRequiredValue(file).FullName));
+                edit.Remove(parse.GetRequiredValue(name));
             }
         );
     }
@@ -88,10 +85,10 @@ internal static class MembersCommand
         var name = AddName(command);
         var address = command.AddArgument<string>("address", "Its new address, as host:port.");
         return new MemberOptions(context, command).WithProposal(
-            (draft, parse) =>
+            (edit, parse) =>
             {
-                var member = draft.Require(parse.GetRequiredValue(name));
-                draft.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
+                var member = edit.Require(parse.GetRequiredValue(name));
+                edit.Set((member with { Address = KeysCommand.AddressOf(parse.GetRequiredValue(address)) }).Settings);
             }
         );
     }
@@ -129,13 +126,13 @@ internal static class MembersCommand
             );
         });
 
-        void Rotate(ProposalDraft draft, ParseResult parse)
+        void Rotate(ConfigurationEdit edit, ParseResult parse)
         {
             if (parse.GetValue(kind) == "admin")
-                draft.Rotate(Setting.AdminKeyOf(draft.Proposer.Name), member.AdminKeyOf(parse));
+                edit.Rotate(Setting.AdminKeyOf(edit.Proposer.Name), member.AdminKeyOf(parse));
             else
-                draft.Rotate(
-                    Setting.IdentityKeyOf(draft.Proposer.Name),
+                edit.Rotate(
+                    Setting.IdentityKeyOf(edit.Proposer.Name),
                     Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey)
                 );
         }
@@ -177,8 +174,8 @@ internal static class MembersCommand
     }
 
     /// <summary>
-    /// Guards the command that declares a replica's journal (its write-ahead log) lost. Throws if the member's replica
-    /// reports that it is running, because a running replica still has its journal.
+    /// Guards the command that declares a replica's journal lost. Throws if the member's replica reports that it is
+    /// running, because a running replica still has its journal.
     /// </summary>
     private static async Task RequireStoppedAsync(ClusterTarget target, string member, CancellationToken cancelled)
     {

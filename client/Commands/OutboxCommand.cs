@@ -5,8 +5,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
-/// grains outbox: lists and ends the requests to external systems that grains have addressed to the operator's own
-/// organisation (member). The commands go through that member's silo, because only its key can answer these requests.
+/// grains outbox: lists and ends the outbox requests that wait for the operator's own member. The commands go through
+/// that member's silo, because only its key can answer these requests.
 /// </summary>
 internal static class OutboxCommand
 {

@@ -17,7 +17,7 @@ internal static class ProposalCommands
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (service, current) = await MemberOptions.ConnectAsync(context, parse, cancelled);
-            Proposal[] open = parse.GetValue(id) is { } wanted
+            ConfigurationProposal[] open = parse.GetValue(id) is { } wanted
                 ? [await MemberOptions.FindAsync(service, wanted, cancelled)]
                 : [.. await service.ReadProposalsAsync(cancelled)];
             var proposals = Array.ConvertAll(open, proposal => ProposalDocument.Of(current, proposal));
@@ -50,33 +50,33 @@ internal static class ProposalCommands
             "The name of such a client. Those that it has allowed go with it."
         );
         return new MemberOptions(context, command).WithProposal(
-            (draft, parse) =>
+            (edit, parse) =>
             {
-                var changed = FoundingOptions.Apply(draft.Current.Options, parse.GetValue(options));
-                draft.Set(
+                var changed = FoundingOptions.Apply(edit.Current.Options, parse.GetValue(options));
+                edit.Set(
                     ClusterConfiguration
                         .SettingsOf(changed)
-                        .Except(ClusterConfiguration.SettingsOf(draft.Current.Options))
+                        .Except(ClusterConfiguration.SettingsOf(edit.Current.Options))
                 );
-                draft.SetAuthority(
+                edit.SetAuthority(
                     FoundingOptions.Apply(
-                        draft.Current.RoleAuthority,
+                        edit.Current.RoleAuthority,
                         parse.GetValue(authority),
-                        draft.Members,
-                        defaultMembers: [draft.Proposer.Name]
+                        edit.Members,
+                        defaultMembers: [edit.Proposer.Name]
                     )
                 );
-                draft.ClientProofs.AddRange(RoleAuthorityList.ProofsIn(parse.GetValue(authority)));
+                edit.ClientProofs.AddRange(RoleAuthorityList.ProofsIn(parse.GetValue(authority)));
                 foreach (var name in parse.GetValue(removed) ?? [])
                 {
-                    if (!draft.Settings.Remove(Setting.Client + name))
+                    if (!edit.Settings.Remove(Setting.Client + name))
                         throw new UsageException(
                             $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
                         );
                 }
 
                 foreach (var client in KeysCommand.ClientsOf(parse, added))
-                    draft.AddClient(client);
+                    edit.AddClient(client);
             }
         );
     }

@@ -5,8 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
-/// Implements --receipt for all commands that make a single call. A receipt is a signed proof that the call is in the
-/// ledger, the cluster's log of executed operations. Also adds the call's index in the ledger to the output.
+/// Implements --receipt for all commands that make a single call. Also adds the call's index in the ledger to the
+/// output.
 /// </summary>
 internal sealed class ReceiptOption
 {

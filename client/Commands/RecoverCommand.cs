@@ -15,8 +15,7 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class RecoverCommand
 {
     /// <summary>
-    /// How far the recovered state's agreed time (the replicated clock, which follows the batches' timestamps) may be
-    /// ahead of this machine's clock. A later time counts as corrupt.
+    /// How far the recovered state's agreed time may be ahead of this machine's clock. A later time counts as corrupt.
     /// </summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
@@ -243,9 +242,8 @@ internal static class RecoverCommand
     }
 
     /// <summary>
-    /// Creates the new cluster's founding document (its first configuration) and initial state. That state has no
-    /// client sessions and no ledger (the log of executed operations), and its client list includes the new members'
-    /// silos.
+    /// Creates the new cluster's founding document and initial state. That state has no client sessions and no ledger,
+    /// and its client list includes the new members' silos.
     /// </summary>
     private static (ClusterFile File, StateSnapshot Start) Found(
         ClusterFile old,
@@ -274,7 +272,7 @@ internal static class RecoverCommand
         var authority = last.RoleAuthority.RestrictTo([.. founders.Select(static founder => founder.Name)]);
         var sequence = state.Sequence.RoundUp(last.Options.CheckpointInterval);
         // Start a new ledger. The old ledger may have grown beyond this state, so continuing from here could contradict
-        // the signed proofs of its entries that clients already hold.
+        // the receipts that clients already hold.
         var ledger = IndexOf(ILedger.TableName, state);
         var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);

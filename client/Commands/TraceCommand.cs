@@ -79,8 +79,8 @@ internal static class TraceCommand
     }
 
     /// <exception cref="UsageException">
-    /// The target is a federation, whose independent silos each record only their own part of a trace, but no silo's
-    /// address is given.
+    /// The target is a federation, whose silos each record only their own part of a trace, but no silo's address is
+    /// given.
     /// </exception>
     private static Uri[] EndpointsOf(CommandContext context, ParseResult parse, string[] silos)
     {

@@ -7,8 +7,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
-/// cluster upgrade: tries a new build of the application on a copy of the cluster's data, and asks the organisations
-/// that run the replicas to approve that build.
+/// cluster upgrade: tries a new build of the application on a copy of the cluster's data, and asks the members to
+/// approve that build.
 /// </summary>
 internal static class UpgradeCommand
 {
@@ -96,13 +96,13 @@ internal static class UpgradeCommand
         );
         var member = new MemberOptions(context, command);
         return member.WithProposal(
-            (draft, parse) =>
+            (edit, parse) =>
             {
                 var program = NextProgram.Load(member.FolderOf(parse))
                     ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
-                foreach (var name in draft.Current.Program.Keys)
-                    draft.Settings.Remove(name);
-                draft.Set(program);
+                foreach (var name in edit.Current.Program.Keys)
+                    edit.Settings.Remove(name);
+                edit.Set(program);
             }
         );
     }

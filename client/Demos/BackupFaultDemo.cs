@@ -89,7 +89,7 @@ internal sealed class SilentDemo : BackupFaultDemo
 
     protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
-            asked.All(request => request.VerdictOn(faulty) == Verdict.None),
+            asked.All(request => request.MatchOf(faulty) == ReplyMatch.None),
             $"replica {faulty} answered none of the requests"
         );
 }
@@ -108,8 +108,8 @@ internal class WrongDemo : BackupFaultDemo
 
     protected override Task CheckRepliesAsync(DemoStage stage, int faulty, IReadOnlyList<ObservedRequest> asked) =>
         stage.Narrator.CheckAsync(
-            asked.All(request => request.VerdictOn(faulty) != Verdict.Equal)
-                && asked.Any(request => request.VerdictOn(faulty) == Verdict.Different),
+            asked.All(request => request.MatchOf(faulty) != ReplyMatch.Equal)
+                && asked.Any(request => request.MatchOf(faulty) == ReplyMatch.Different),
             $"all answers of replica {faulty} were different, and no client accepted them"
         );
 }
@@ -139,7 +139,7 @@ internal sealed class StuckDemo : BackupFaultDemo
             $"replica {faulty} gave the same answer to different requests"
         );
         await stage.Narrator.CheckAsync(
-            asked.Skip(1).All(request => request.VerdictOn(faulty) != Verdict.Equal),
+            asked.Skip(1).All(request => request.MatchOf(faulty) != ReplyMatch.Equal),
             "after the first time its answer was different, and no client accepted it"
         );
     }

@@ -2,9 +2,7 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
-/// <summary>
-/// Plays one guided demo (a scenario). However the demo ends, the faults that it injected are cleared.
-/// </summary>
+/// <summary>Plays one <see cref="Demo"/>. However the demo ends, the faults that it injected are cleared.</summary>
 internal static class DemoRun
 {
     /// <summary>The shortest request time-out. It is long enough for one or two view changes.</summary>

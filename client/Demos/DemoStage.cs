@@ -5,8 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Demos;
 
 /// <summary>
-/// Gives a guided demo (a scenario) access to a running cluster, and to the narrator that prints the demo's steps.
-/// Remembers the replicas into which the demo has injected faults, so that those faults can be cleared (healed).
+/// Gives a <see cref="Demo"/> access to a running cluster, and to the narrator that prints the demo's steps. Remembers
+/// the replicas into which the demo has injected faults, so that those faults can be healed.
 /// </summary>
 internal sealed class DemoStage(
     Uri endpoint,

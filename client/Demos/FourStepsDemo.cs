@@ -38,7 +38,7 @@ internal sealed class FourStepsDemo : Demo
         var replies = asked.Exchange.Replies;
         var equal = Enumerable
             .Range(0, size.Replicas)
-            .Where(replica => asked.VerdictOn(replica) == Verdict.Equal)
+            .Where(replica => asked.MatchOf(replica) == ReplyMatch.Equal)
             .ToArray();
         var wentTo = asked.Exchange.Sent[0].To;
         await narrator.ObserveAsync(
@@ -93,7 +93,7 @@ internal sealed class FourStepsDemo : Demo
             $"the client accepted the answer with f + 1 = {size.WeakQuorum} equal replies"
         );
         await narrator.CheckAsync(
-            Enumerable.Range(0, size.Replicas).All(replica => asked.VerdictOn(replica) != Verdict.Different),
+            Enumerable.Range(0, size.Replicas).All(replica => asked.MatchOf(replica) != ReplyMatch.Different),
             "no replica gave a different answer"
         );
         await narrator.CheckAsync(

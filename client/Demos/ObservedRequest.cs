@@ -22,12 +22,12 @@ internal sealed record ObservedRequest(string What, Exchange Exchange, int Repli
         Answer is { } answer && long.TryParse(answer.Result.Value.Span, out var number) ? number : null;
 
     /// <summary>Compares the reply of one replica with the accepted answer.</summary>
-    public Verdict VerdictOn(int replica)
+    public ReplyMatch MatchOf(int replica)
     {
         if (!Exchange.TryGetReplyOf(replica, out var reply, out _))
-            return Verdict.None;
+            return ReplyMatch.None;
         if (Outcome is not { } outcome)
-            return Verdict.Unsettled;
+            return ReplyMatch.Unsettled;
         var accepted = Exchange
             .Replies.FirstOrDefault(entry =>
                 outcome.Replicas.Contains(entry.Reply.Sender)
@@ -35,6 +35,6 @@ internal sealed record ObservedRequest(string What, Exchange Exchange, int Repli
                 && entry.Reply.Sequence == outcome.Sequence
             )
             .Reply;
-        return accepted is not null && Exchange.AreEqual(reply, accepted) ? Verdict.Equal : Verdict.Different;
+        return accepted is not null && Exchange.AreEqual(reply, accepted) ? ReplyMatch.Equal : ReplyMatch.Different;
     }
 }

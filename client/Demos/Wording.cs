@@ -142,10 +142,10 @@ internal static class Wording
     {
         if (!asked.Exchange.TryGetReplyOf(replica, out var reply, out var at))
             return $"replica {replica}   no reply";
-        var verdict = asked.VerdictOn(replica) switch
+        var verdict = asked.MatchOf(replica) switch
         {
-            Verdict.Equal => "equal",
-            Verdict.Different => "DIFFERENT",
+            ReplyMatch.Equal => "equal",
+            ReplyMatch.Different => "DIFFERENT",
             _ => "",
         };
         return string.Create(
@@ -157,7 +157,7 @@ internal static class Wording
 
     private static object JsonOf(ObservedRequest asked, int replica)
     {
-        var verdict = asked.VerdictOn(replica);
+        var verdict = asked.MatchOf(replica);
         if (!asked.Exchange.TryGetReplyOf(replica, out var reply, out var at))
             return new { replica, verdict };
         return new

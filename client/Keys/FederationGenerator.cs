@@ -5,9 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>
-/// Makes the key folders of a federation: a cluster in which each member organisation runs one replica on its own silo.
-/// Also signs the founding document, which is the cluster's first configuration. Each private key is in only one
-/// folder.
+/// Makes the key folders of a federation, and signs its founding document. Each private key is in only one folder.
 /// </summary>
 internal static class FederationGenerator
 {
@@ -28,7 +26,7 @@ internal static class FederationGenerator
         if (httpPort < 1 || httpPort > 65_536 - addresses.Length)
             throw new UsageException("--http-port must leave a port from 1 to 65535 for each replica.");
         KeyFolder.RequireEmpty(root);
-        var members = addresses.Select(static (address, id) => new MemberKeys($"replica-{id}", address)).ToArray();
+        var members = addresses.Select(static (address, id) => new NewMemberKeys($"replica-{id}", address)).ToArray();
         using var clientKey = KeyPair.Create();
         try
         {
@@ -84,7 +82,7 @@ internal static class FederationGenerator
         KeyFolder.RequireEmpty(folder);
         if (cluster?.Current.Find(name) is not null)
             throw new UsageException($"The cluster has a member {name} already. Choose another name.");
-        using var keys = new MemberKeys(name, address);
+        using var keys = new NewMemberKeys(name, address);
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
@@ -205,8 +203,8 @@ internal static class FederationGenerator
         var state = Path.Combine(from, ConfigFolder.RecoveredState);
         var copy = Path.Combine(folder, ConfigFolder.Journals, ConfigFolder.RecoveredState);
         // A cluster that is recovered from old data starts from a state file, which contains all of that data. The file
-        // goes into the directory of the replica's write-ahead log, so that it stays out of the backups that people
-        // make of their keys.
+        // goes into the directory of the replica's journal, so that it stays out of the backups that people make of
+        // their keys.
         if (
             file.Founding.Recovered != default
             && File.Exists(state)

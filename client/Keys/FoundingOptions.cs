@@ -8,10 +8,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;
 
-/// <summary>
-/// The command-line options for the first configuration of a new cluster, except its members (the organisations that
-/// run the replicas).
-/// </summary>
+/// <summary>The command-line options for the first configuration of a new cluster, except its members.</summary>
 /// <param name="isTrial">True if this machine makes the keys of all members, so that any of them can own a domain.</param>
 internal sealed class FoundingOptions(Command command, bool isTrial = false)
 {
@@ -105,7 +102,7 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
             : changed;
     }
 
-    /// <summary>Makes a founding document (the cluster's first configuration), which nobody has signed yet.</summary>
+    /// <summary>Makes a founding document, which nobody has signed yet.</summary>
     /// <exception cref="UsageException">The arguments do not describe a valid cluster.</exception>
     public static ClusterFile Found(
         MemberFile[] members,
@@ -157,8 +154,8 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
 
     /// <summary>Makes the founding document that the command line describes.</summary>
     /// <param name="clients">
-    /// The clients on the initial allow-list, besides the members' silos. Null if the silos form one Orleans cluster,
-    /// which has no allow-list.
+    /// The clients on the initial access list, besides the members' silos. Null if the silos form one Orleans cluster,
+    /// which has no access list.
     /// </param>
     /// <param name="services">The default for --service; null for the built-in services.</param>
     public ClusterFile Found(

@@ -44,8 +44,8 @@ internal static class KeyDescription
     }
 
     /// <summary>
-    /// Describes the latest configuration in a cluster file. For a founding document (the first configuration of a new
-    /// cluster), this is everything that a founder signs.
+    /// Describes the latest configuration in a cluster file. For a founding document, this is everything that a founder
+    /// signs.
     /// </summary>
     public static string[] LinesOf(ClusterFile file)
     {

@@ -8,10 +8,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Ledger;
 
 /// <summary>
-/// An auditor's copy of a ledger, the cluster's Merkle log of executed operations. The files follow c2sp.org/tlog-tiles
-/// (docs/reference/ledger-format.md): a tile is a block of up to 256 hashes or leaves, and a checkpoint is the log's
-/// signed size and root. Each entry has a leaf, and a body with the call and its result. A receipt proves that one
-/// entry is in the log.
+/// An auditor's copy of a ledger. The files follow c2sp.org/tlog-tiles (docs/reference/ledger-format.md): a tile is a
+/// block of up to 256 hashes or leaves, and a checkpoint is the log's signed size and root.
 /// </summary>
 /// <remarks>
 /// Appended entries stay in memory until they match a root that a quorum has signed. The checkpoint file is written
@@ -40,8 +38,8 @@ internal sealed class AuditFolder : MerkleLog
     }
 
     /// <summary>
-    /// The cluster as it was when the audit began. Each later epoch (a period with one set of members and keys) is
-    /// trusted because a quorum of the previous epoch has signed a certificate for it.
+    /// The cluster as it was when the audit began. Each later epoch is trusted because a quorum of the previous epoch
+    /// has signed a certificate for it.
     /// </summary>
     public ClusterInfo Cluster { get; }
 

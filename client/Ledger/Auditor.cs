@@ -2,10 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Ledger;
 
-/// <summary>
-/// The ledger, the cluster's append-only Merkle log of executed operations, was rewritten, or has forked. More than f
-/// replicas are faulty.
-/// </summary>
+/// <summary>The ledger was rewritten, or has forked. More than f replicas are faulty.</summary>
 internal sealed class AuditFailedException(string message) : Exception(message);
 
 /// <summary>
@@ -25,8 +22,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     private readonly LedgerClient _ledger = new(client);
 
     /// <summary>
-    /// Describes a fork, and names the members (the organisations that run the replicas) that signed the conflicting
-    /// checkpoints. Returns null unless the checkpoints have the same size and different roots.
+    /// Describes a fork, and names the members that signed the conflicting checkpoints. Returns null unless the
+    /// checkpoints have the same size and different roots.
     /// </summary>
     /// <exception cref="InvalidDataException">A checkpoint is not signed by a quorum of the cluster.</exception>
     public static string? DescribeFork(CertifiedCheckpoint first, CertifiedCheckpoint second, ClusterInfo trusted)
@@ -86,8 +83,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     }
 
     /// <summary>
-    /// Archives the bodies (calls and results) of the copied entries that are not archived yet. Prints a notice for
-    /// entries that the cluster no longer retains.
+    /// Archives the bodies of the copied entries that are not archived yet. Prints a notice for entries that the
+    /// cluster no longer retains.
     /// </summary>
     public async Task ArchiveBodiesAsync(CancellationToken cancelled)
     {

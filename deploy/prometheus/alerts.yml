@@ -89,7 +89,7 @@ groups:
           severity: critical
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has halted.
-          remedy: Its log says why. Repair that, and restart the silo. docs/guides/storage.md explains the errors of journals.
+          remedy: Its log says why. Repair that, and restart the silo. 'pbft docs storage' explains the errors of journals.
 
       # The replica repairs its state by itself, but the cause remains.
       - alert: PbftReplicaDiverged
@@ -109,7 +109,7 @@ groups:
           severity: critical
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has evidence that a peer is faulty ({{ $labels.pbft_evidence }}).
-          remedy: The evidence in /v1/replicas/{id} names the peer. Replace its keys, or the member (docs/guides/members.md).
+          remedy: The evidence in /v1/replicas/{id} names the peer. Replace its keys, or the member (see 'pbft docs members').
 
       # Views change all the time under load, and a silo resigns when it is shut down. Neither is a fault.
       - alert: PbftPrimariesFailing
@@ -129,7 +129,7 @@ groups:
           severity: warning
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} rejects many messages ({{ $labels.pbft_reason }}).
-          remedy: NoRoom means overload. Other reasons mean garbage or forgeries, and docs/reference/errors.md explains each.
+          remedy: NoRoom means overload. Other reasons mean garbage or forgeries, and 'pbft docs errors' explains each.
 
       - alert: PbftClientReceiverFailing
         expr: |
@@ -215,7 +215,7 @@ groups:
           severity: warning
         annotations:
           summary: The state of cluster {{ $labels.pbft_cluster }} takes {{ $value | humanizePercentage }} of its quota.
-          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs storage').
 
       - alert: PbftCallIdsOutgrowQuota
         expr: max by (job, pbft_cluster) (((pbft_call_ids_forecast_bytes - pbft_call_ids_size_bytes > 0) + pbft_state_size_bytes) / pbft_state_quota_bytes) >= 1
@@ -224,7 +224,7 @@ groups:
           severity: warning
         annotations:
           summary: At their recent rate, call ids will fill the quota of cluster {{ $labels.pbft_cluster }}.
-          remedy: Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/sizing.md).
+          remedy: Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing').
 
       - alert: PbftStateFull
         expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 1
@@ -232,7 +232,7 @@ groups:
           severity: critical
         annotations:
           summary: The state of cluster {{ $labels.pbft_cluster }} has reached its quota, so most writes are refused.
-          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/storage.md).
+          remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs storage').
 
       # The replica repairs its state by itself, but the cause remains. So this lasts until a restart or the next epoch.
       - alert: PbftStateDamaged
@@ -252,7 +252,7 @@ groups:
           severity: warning
         annotations:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
-          remedy: Read docs/guides/health.md#overload.
+          remedy: Read 'pbft docs health overload'.
 
       # The second line catches the first problem, with which the counter's series begins.
       - alert: PbftGrainCallsDiffer
@@ -272,7 +272,7 @@ groups:
           severity: warning
         annotations:
           summary: Scheduled work has waited for {{ $value | humanizeDuration }}, says {{ $labels.instance }}.
-          remedy: '"pbft doctor" names the method. Read docs/guides/health.md#waiting-work.'
+          remedy: '"pbft doctor" names the method. Read "pbft docs health waiting-work".'
 
       - alert: PbftOutboxLate
         expr: pbft_outbox_age_seconds > 60

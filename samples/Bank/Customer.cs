@@ -78,7 +78,7 @@ internal sealed class Customer(IGrainFactory grains, IServer server, IHostApplic
     }
 
     /// <summary>
-    /// Waits for an event of the silo, as 'pbft events' lists them. Returns null after about ten seconds.
+    /// Waits for an event of the silo, as 'pbft status events' lists them. Returns null after about ten seconds.
     /// </summary>
     private async Task<string?> FindEventAsync(string kind, CancellationToken stop)
     {

@@ -15,7 +15,7 @@ internal static class BacklogFindings
                 "work-late",
                 null,
                 $"The oldest scheduled work has waited for {Describe(work)}.",
-                "If that work keeps failing, the silos' logs say why. Otherwise the grains queue work faster than the cluster runs it (docs/guides/health.md#waiting-work)."
+                "If that work keeps failing, the silos' logs say why. Otherwise the grains queue work faster than the cluster runs it (see 'pbft docs health waiting-work')."
             );
         }
 
@@ -56,7 +56,7 @@ internal static class BacklogFindings
                 "call-ids",
                 null,
                 $"At their recent rate, call ids will grow from {storage.CallIdBytes >> 20} to {storage.CallIdForecastBytes >> 20} MiB, and fill the state's quota of {storage.QuotaBytes >> 20} MiB.",
-                "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (docs/guides/sizing.md#call-ids)."
+                "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing call-ids')."
             );
         }
 

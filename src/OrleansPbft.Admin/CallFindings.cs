@@ -34,7 +34,7 @@ internal static class CallFindings
         {
             CallProblemDocument.NotAgreed => (
                 $"The replicas did not agree on {problem.Call}, so it failed without effect",
-                "Other calls go on. Make that code deterministic (docs/guides/determinism.md), and install the new build (docs/guides/upgrades.md)."
+                "Other calls go on. Make that code deterministic (see 'pbft docs determinism'), and install the new build (see 'pbft docs upgrades')."
             ),
             CallProblemDocument.NotFinished => (
                 $"Too few replicas could finish {problem.Call}, so it failed without effect",
@@ -42,7 +42,7 @@ internal static class CallFindings
             ),
             CallProblemDocument.Outvoted => (
                 $"{replicas} computed another outcome for {problem.Call}, and applied the agreed one",
-                "If it is always the same replica, check that machine. Otherwise make that code deterministic (docs/guides/determinism.md)."
+                "If it is always the same replica, check that machine. Otherwise make that code deterministic (see 'pbft docs determinism')."
             ),
             _ => ($"{replicas} could not finish {problem.Call}", AbandonedRemedy),
         };

@@ -11,8 +11,8 @@ internal static class ClusterTargetExtensions
     ) => target.FetchStatusAsync(keys: null, cancellationToken);
 
     /// <summary>
-    /// Fetches the status. In a federation (independent silos with one replica each), <paramref name="keys"/>
-    /// authenticates the caller, because replicas show more details to the organisations that run the cluster.
+    /// Fetches the status. In a federation, <paramref name="keys"/> authenticates the caller, because replicas show
+    /// more details to members.
     /// </summary>
     public static async Task<StatusDocument> FetchStatusAsync(
         this ClusterTarget target,
@@ -23,8 +23,8 @@ internal static class ClusterTargetExtensions
         if (target.Endpoint is not null)
             return await target.AskAnyAsync(StatusDocument.FetchAsync, cancellationToken);
 
-        // The cluster file lists the replicas of one epoch (a period with fixed members), and may be out of date. Query
-        // those replicas, and check for a newer epoch in parallel. If there is one, query its replicas instead.
+        // The cluster file lists the replicas of one epoch, and may be out of date. Query those replicas, and check for
+        // a newer epoch in parallel. If there is one, query its replicas instead.
         var file = target.LoadFile();
         var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
         var newest = await target.FollowAsync(file, keys, cancellationToken);

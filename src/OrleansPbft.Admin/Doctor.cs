@@ -4,7 +4,7 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>Something that needs an operator's attention.</summary>
-/// <param name="Code">The machine-readable kind of finding. docs/guides/health.md lists all codes.</param>
+/// <param name="Code">The machine-readable kind of finding. docs/reference/diagnosis.md lists all codes.</param>
 /// <param name="Replica">The replica to look at; null for the whole cluster.</param>
 /// <param name="Cause">Describes the problem, and may quote untrusted text from a replica.</param>
 internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
@@ -23,12 +23,12 @@ internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     private const double QuotaWarning = 0.8;
-    private const long MinFreeBytes = 64L << 20; // room for a write-ahead log file, a restart and a state flush
+    private const long MinFreeBytes = 64L << 20; // room for a journal segment, a restart and a state flush
     private const long AmpleFreeBytes = 10L << 30;
 
     private const string HistoryRemedy =
         "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
-        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (docs/guides/backups.md).";
+        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (see 'pbft docs backups').";
 
     private const string MembershipTableRemedy =
         "Restart no single silo, because it could not join the others again. If the table's store cannot be reached, bring it back. "
@@ -36,7 +36,7 @@ internal static class Doctor
 
     private const string SplitRemedy =
         "Answers since that checkpoint may be wrong, so tell the clients' owners. Then stop all silos that report this, copy their journals, delete the file "
-        + "'states-differ' in each journal, and start them: they execute those calls again. If they split again, see docs/guides/health.md#a-split.";
+        + "'states-differ' in each journal, and start them: they execute those calls again. If they split again, see 'pbft docs health a-split'.";
 
     /// <summary>
     /// The fraction of the tolerated clock skew above which a clock is reported: 5 s if 30 s are tolerated.
@@ -44,8 +44,7 @@ internal static class Doctor
     private const double SkewWarning = 1.0 / 6;
 
     /// <summary>
-    /// How long a flush of the write-ahead log (the journal) to disk may last before the replica reports that it is not
-    /// ready.
+    /// How long a flush of the journal to disk may last before the replica reports that it is not ready.
     /// </summary>
     public static readonly TimeSpan HungFlush = TimeSpan.FromSeconds(5);
 
@@ -127,8 +126,8 @@ internal static class Doctor
 
         if (health.IsAheadOfQuorum)
             yield return new("history", replica, health.Detail, HistoryRemedy);
-        // The agreed time is the timestamp of the last executed batch. Compare it with the median of all replicas'
-        // clocks, because it would also seem to be ahead if only this replica's clock were behind.
+        // Compare the agreed time with the median of all replicas' clocks, because the agreed time would also seem to
+        // be ahead if only this replica's clock were behind.
         var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;
         if (health is { IsReady: true, AgreedTimeOffsetSeconds: > 0 } && ahead > health.MaxClockSkewSeconds)
         {
@@ -136,7 +135,7 @@ internal static class Doctor
                 "agreed-time",
                 replica,
                 $"Replica {replica} says that the agreed time is {Duration(ahead)} ahead of the clocks, because they were once wrong together. It never goes back, so time stands still for grains until then.",
-                "If the other replicas say so too: wait, or found the cluster again with 'pbft cluster recover' and its option --reset-time, as docs/guides/backups.md shows."
+                "If the other replicas say so too: wait, or found the cluster again with 'pbft cluster recover' and its option --reset-time, as 'pbft docs backups' shows."
             );
         }
 
@@ -171,7 +170,7 @@ internal static class Doctor
                 "Check that machine's disk and memory."
                     + (
                         health.Storage.IsDamaged
-                            ? " If the repair does not end, no other replica has those parts either: see docs/guides/backups.md."
+                            ? " If the repair does not end, no other replica has those parts either: see 'pbft docs backups'."
                             : ""
                     )
             );
@@ -221,7 +220,7 @@ internal static class Doctor
             null,
             $"{(status.Replicas.Length == status.N ? "The cluster cannot execute requests." : "This silo is not ready.")} {detail}".TrimEnd(),
             hasCause
-                ? "Fix what is listed below, and stop no other replica. If a quorum cannot come back, see docs/guides/backups.md."
+                ? "Fix what is listed below, and stop no other replica. If a quorum cannot come back, see 'pbft docs backups'."
                 : "If the silos have just started, ask again in a few seconds. Otherwise read their logs, and check whether their machines are overloaded."
         )
         {
@@ -232,8 +231,8 @@ internal static class Doctor
     private static IEnumerable<Finding> ExaminePrograms(StatusDocument status)
     {
         var known = status.Replicas.Where(static replica => replica.Program is not null).ToArray();
-        // A program is the digest of a silo's application code. A replica runs only with the program that the cluster
-        // has agreed on, so take the program with the most running replicas as the reference.
+        // A replica runs only with the agreed program, so take the program with the most running replicas as the
+        // reference.
         var usual = known
             .GroupBy(static replica => replica.Program)
             .MaxBy(static same => (same.Count(static replica => replica.Health is not null), same.Count()))
@@ -244,13 +243,13 @@ internal static class Doctor
                 "program",
                 replica.Id,
                 $"Replica {replica.Id} has another program than its peers. {replica.HaltedBecause}".TrimEnd(),
-                "Start the same build at all members. To change the program, follow docs/guides/upgrades.md."
+                "Start the same build at all members. To change the program, follow 'pbft docs upgrades'."
             );
     }
 
     /// <summary>
-    /// Detects forked histories. The agreed time (the last executed batch's timestamp) never goes back, so a replica
-    /// with a higher sequence number but an earlier agreed time than a peer has executed a different history.
+    /// Detects forked histories. The agreed time never goes back, so a replica with a higher sequence number but an
+    /// earlier agreed time than a peer has executed a different history.
     /// </summary>
     private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
         from replica in status.Replicas
@@ -284,7 +283,7 @@ internal static class Doctor
                 "accusation",
                 id,
                 $"Replica {id} has evidence that a peer is faulty: {evidence}",
-                "The accused counts as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (docs/guides/members.md)."
+                "The accused counts as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (see 'pbft docs members')."
             );
         }
 
@@ -339,7 +338,7 @@ internal static class Doctor
                 "inactive",
                 id,
                 $"Replica {id} does not vote. {why}",
-                "Its log has more, and docs/guides/members.md explains each case."
+                "Its log has more, and 'pbft docs members' explains each case."
             ),
             _ when replica.Health is null => new(
                 "unreachable",

@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Asks every replica of a federation (independent silos with one replica each) for its status. Each TLS connection
-/// accepts only the key that the configuration lists for that replica.
+/// Asks every replica of a federation for its status. Each TLS connection accepts only the key that the configuration
+/// lists for that replica.
 /// </summary>
 internal static class FederationStatus
 {
@@ -20,8 +20,8 @@ internal static class FederationStatus
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Asks all replicas in parallel. If <paramref name="keys"/> is the client key of a member (an organisation that
-    /// runs a replica), the replicas include the details that only members may see.
+    /// Asks all replicas in parallel. If <paramref name="keys"/> is the client key of a member, the replicas include
+    /// the details that only members may see.
     /// </summary>
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,

@@ -30,7 +30,7 @@ internal static class ThrottleFindings
             ),
             _ => (
                 "it takes more time than another busy client",
-                "The clients ask for more than the cluster can do. Lower their load, or use faster machines (docs/guides/sizing.md)."
+                "The clients ask for more than the cluster can do. Lower their load, or use faster machines (see 'pbft docs sizing')."
             ),
         };
         return new(

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// Joins the reports of several silos about one trace, which lists the protocol messages of a batch, a view change or a
-/// checkpoint. No silo is trusted, so every message names the replicas that reported it.
+/// Joins the reports of several silos about one trace. No silo is trusted, so every message names the replicas that
+/// reported it.
 /// </summary>
 /// <remarks>
 /// The silo of the sender says when a message was sent, and the silo of the receiver says when it arrived. Each uses

@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft;
 
 /// <summary>
-/// The accepted answer to a bundle, which is a list of operations that are sent and executed together. The answer is
-/// final, because f + 1 replicas gave it and at least one of them is correct.
+/// The accepted answer to a <em>bundle</em>: a list of operations that are sent and executed together. The answer is
+/// final, because f + 1 replicas gave it, and at most f are faulty.
 /// </summary>
 /// <param name="Results">The result of each operation of the bundle, in order.</param>
 /// <param name="View">

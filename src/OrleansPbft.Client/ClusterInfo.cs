@@ -14,7 +14,7 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// With <see cref="FetchAsync"/>, you trust one silo to name the replicas' keys. To trust no silo, get the cluster file
-/// (the signed history of the cluster's configuration) through another channel, and read it with
+/// (<c>cluster.json</c>, the signed history of the cluster's configuration) through another channel, and read it with
 /// <see cref="LoadAsync"/>.
 /// </remarks>
 public sealed class ClusterInfo
@@ -42,10 +42,7 @@ public sealed class ClusterInfo
         };
     }
 
-    /// <summary>
-    /// Describes a cluster during one <see cref="Epoch"/>, from the configuration that its members (the organisations
-    /// that run the replicas) have agreed on.
-    /// </summary>
+    /// <summary>Describes a cluster during one <see cref="Epoch"/>, from its agreed configuration.</summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
         (Configuration, Founding) = (configuration, configuration.Epoch == 0 ? configuration : null);
@@ -60,9 +57,7 @@ public sealed class ClusterInfo
     /// <summary>Caches who of this epoch has signed recent checkpoints of the ledger, because receipts share those.</summary>
     internal GenerationalMap<Digest, ReplicaSet> CheckpointSigners { get; } = new(capacity: 64);
 
-    /// <summary>
-    /// The epoch's configuration; null for a local cluster (all replicas in one process), which has only one epoch.
-    /// </summary>
+    /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
     internal ClusterConfiguration? Configuration { get; }
 
     /// <summary>
@@ -70,14 +65,11 @@ public sealed class ClusterInfo
     /// </summary>
     internal ClusterFile? History { get; }
 
-    /// <summary>
-    /// The configuration of epoch 0. A quorum of each epoch signs a certificate that names the next configuration, so
-    /// all later epochs can be verified from epoch 0.
-    /// </summary>
+    /// <summary>The configuration of epoch 0, from which all later epochs can be verified.</summary>
     internal ClusterConfiguration? Founding { get; init; }
 
     /// <summary>
-    /// True if the cluster keeps a log of the executed operations, and so can prove an operation with a
+    /// True if the cluster keeps a ledger (<see cref="LedgerClient"/>), and so can prove an operation with a
     /// <see cref="Receipt"/>.
     /// </summary>
     public bool HasLedger => _services.Contains(ILedger.ServiceName);

@@ -4,7 +4,7 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Submits operations and reads to the cluster, and returns the results on which f + 1 replicas agree.
-/// <see cref="PbftClient"/> implements this interface, as does the proxy of a client grain inside a silo.
+/// <see cref="PbftClient"/> implements this interface, and code inside a silo can inject it.
 /// </summary>
 public interface IPbftClient
 {
@@ -17,8 +17,8 @@ public interface IPbftClient
     internal bool OrdersReads => false;
 
     /// <summary>
-    /// Sends a long poll: a read that completes only when the service reports a change or after a time-out. The default
-    /// implementation only waits for the polling interval.
+    /// Sends a long poll (<see cref="LongPollDispatcher"/>). The default implementation only waits for the polling
+    /// interval.
     /// </summary>
     internal Task WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         Task.Delay(GrainClient.PollInterval, cancellationToken);
@@ -27,7 +27,7 @@ public interface IPbftClient
     /// Selects the service that operations are sent to. By default, a client addresses the cluster's first service.
     /// </summary>
     /// <param name="service">
-    /// The name under which the service was registered, which is the name of its class by default.
+    /// One of <see cref="ClusterInfo.Services"/>, such as <c>Grains</c> or <c>KeyValueStore</c>.
     /// </param>
     /// <returns>A client for that service, which signs and sends its requests through this client.</returns>
     IPbftClient For(string service);

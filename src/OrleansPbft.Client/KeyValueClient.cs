@@ -9,7 +9,7 @@ namespace OrleansPbft;
 /// <see cref="PbftOperationException"/> for keys and values that the store does not accept.
 /// </remarks>
 /// <param name="client">The client of the cluster.</param>
-/// <param name="service">The name under which the store is registered in the cluster.</param>
+/// <param name="service">The store's name in <see cref="ClusterInfo.Services"/>.</param>
 /// <exception cref="ArgumentException">The cluster has no service with that name.</exception>
 /// <example>
 /// A compare-and-swap, which writes only if nobody has changed the entry since the read:
@@ -161,8 +161,8 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
 /// <param name="Result">The result of the operation.</param>
 /// <param name="View">The view that the client believes the cluster is in.</param>
 /// <param name="Sequence">
-/// The sequence number at which the operation was executed. For a quorum read, which the replicas answer without
-/// ordering it, the last sequence number whose effects the result includes.
+/// The sequence number at which the operation was executed. For a quorum read (<see cref="AnswerPath.Quorum"/>), the
+/// last sequence number whose effects the result includes.
 /// </param>
 /// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
 public readonly record struct KeyValueAnswer(
@@ -181,9 +181,7 @@ public readonly record struct KeyValueAnswer(
     /// <inheritdoc cref="KeyValueResult.ToString"/>
     public override string ToString() => Result.ToString();
 
-    /// <summary>
-    /// Decodes the result of one operation of a bundle, which is a list of operations that were submitted together.
-    /// </summary>
+    /// <summary>Decodes the result of one operation of a bundle.</summary>
     /// <param name="outcome">The outcome of a bundle of <see cref="KeyValueOperation"/>s.</param>
     /// <param name="index">The index of the operation in the bundle, from 0.</param>
     /// <returns>The decoded result, with the bundle's view, sequence number and replicas.</returns>

@@ -15,8 +15,7 @@ namespace OrleansPbft;
 /// the cluster restarts or its members change.</para>
 /// <para>The client is thread-safe. It combines concurrent calls into shared requests
 /// (<see cref="PbftClientOptions.SharesRequests"/>), so keep one client for many calls.</para>
-/// <para>A session (the client's numbered series of requests) has an expiry time, so this machine's clock must be right
-/// to within five minutes.</para>
+/// <para>The client's sessions expire, so this machine's clock must be right to within five minutes.</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -35,8 +34,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private readonly LongPollDispatcher _polls;
     private readonly ReceiptCollector _receipts;
 
-    // The context and the route are replaced when the cluster's configuration changes (a new epoch begins), under the
-    // lock of the EpochFollower.
+    // The context and the route are replaced in each new epoch, under the lock of the EpochFollower.
     private volatile ClientContext _context;
     private EpochRoute _route;
 
@@ -63,9 +61,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
 
     /// <summary>
-    /// Creates a client that switches to each new configuration of the cluster (epoch) that <paramref name="follower"/>
-    /// verifies. Clients with the same follower and key share one <see cref="ClientMailbox"/>, which receives and
-    /// verifies their replies.
+    /// Creates a client that switches to each new epoch that <paramref name="follower"/> verifies. Clients with the
+    /// same follower and key share one <see cref="ClientMailbox"/>.
     /// </summary>
     internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
@@ -161,7 +158,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// The result on which f + 1 replicas agree. If the service refuses the operation, the method does not throw, so
     /// check the result's <see cref="OperationResult.Status"/>.
     /// </returns>
-    /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
+    /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
+    ///     path="/*[not(self::summary or self::param)]"/>
     public Task<OperationOutcome> SubmitAsync(
         ReadOnlyMemory<byte> operation,
         CancellationToken cancellationToken = default
@@ -239,7 +237,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <example>
     /// <code>
     /// BundleOutcome outcome = await client
-    ///     .For(nameof(KeyValueStore))
+    ///     .For("KeyValueStore")
     ///     .SubmitAsync([KeyValueOperation.Put("greeting", "hello"u8), KeyValueOperation.Increment("edits")]);
     /// Console.WriteLine(KeyValueAnswer.Of(outcome, index: 1)); // the new number of edits
     /// </code>
@@ -266,7 +264,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// Cancels the wait. An operation that was already sent may still be executed, at most once.
     /// </param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
-    /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
+    /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
+    ///     path="/*[not(self::summary or self::param)]"/>
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
@@ -328,7 +327,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// Reads two keys with no write in between:
     /// <code>
     /// BundleOutcome outcome = await client
-    ///     .For(nameof(KeyValueStore))
+    ///     .For("KeyValueStore")
     ///     .QueryAsync([KeyValueOperation.Get("greeting"), KeyValueOperation.Get("edits")]);
     /// </code>
     /// </example>
@@ -351,17 +350,15 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// </param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
-    /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
+    /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
+    ///     path="/*[not(self::summary or self::param)]"/>
     public Task<BundleOutcome> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
         CancellationToken cancellationToken = default
     ) => QueryAsync(service: 0, operations, timeout, cancellationToken);
 
-    /// <summary>
-    /// Gets the receipt of an ordered operation: a proof, signed by a quorum of replicas, that the operation is in the
-    /// ledger, the cluster's log of operations (docs/guides/receipts.md).
-    /// </summary>
+    /// <summary>Gets the <see cref="Receipt"/> of an ordered operation (see <c>pbft docs receipts</c>).</summary>
     /// <param name="ledgerIndex">
     /// The operation's <see cref="OperationResult.LedgerIndex"/>, or the <see cref="LedgerEntry.Index"/> of an entry in
     /// a history.
@@ -392,8 +389,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// already sent may still be executed.
     /// </summary>
     /// <remarks>
-    /// A client from <see cref="ConnectAsync"/> also disposes of its connection and its key. A client from
-    /// <see cref="ClusterConnection.CreateClient"/> leaves both to the caller.
+    /// A client from <see cref="ConnectAsync"/> also disposes of its connection, and of its key unless that came from
+    /// <see cref="PbftClientOptions.Key"/>.
     /// </remarks>
     /// <returns>A task that completes when the client is closed.</returns>
     public async ValueTask DisposeAsync()

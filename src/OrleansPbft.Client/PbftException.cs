@@ -64,7 +64,7 @@ public sealed class PbftBusyException(string message, TimeSpan retryAfter, bool 
 public sealed class PbftConnectionException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("unreachable", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster serves only the clients on its allow-list, and this client is not on that list.</summary>
+/// <summary>The cluster serves only the clients on its access list, and this client is not on that list.</summary>
 public sealed class PbftNotListedException : PbftException
 {
     /// <summary>Creates the exception, with a message that says how to get the client listed.</summary>
@@ -84,9 +84,8 @@ public sealed class PbftNotListedException : PbftException
 }
 
 /// <summary>
-/// The cluster cannot say whether the request was executed. Usually the request's session (the client's numbered series
-/// of requests, by which replicas detect duplicates) expired long ago, or this machine's clock is wrong by several
-/// minutes.
+/// The cluster cannot say whether the request was executed. Usually the request's session, by which the replicas detect
+/// duplicates, expired long ago, or this machine's clock is wrong by several minutes.
 /// </summary>
 /// <remarks>
 /// The client opens a new session for later requests. The failed request is not repeated, because the cluster may have
@@ -239,8 +238,8 @@ public sealed class PbftRefusedException(int status, string code, string message
 }
 
 /// <summary>
-/// A call was executed, but the client could not get its receipt, the signed proof that the call is in the cluster's
-/// log of operations (the ledger). Do not repeat the call. Request the receipt again with <see cref="LedgerIndex"/>.
+/// A call was executed, but the client could not get its <see cref="Receipt"/>. Do not repeat the call. Request the
+/// receipt again with <see cref="LedgerIndex"/>.
 /// </summary>
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
 /// <param name="message">Says why there is no receipt.</param>

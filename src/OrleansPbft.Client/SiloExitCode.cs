@@ -12,8 +12,7 @@ internal static class SiloExitCode
     public const int BadConfiguration = 2;
 
     /// <summary>
-    /// The organisations that run the cluster have agreed on a new build of the application, which must be started
-    /// instead of this build.
+    /// The members have agreed on a new build of the application, which must be started instead of this build.
     /// </summary>
     public const int Upgrade = 3;
 }

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The actions that a <see cref="Replica"/>, or the <see cref="Leader"/> that makes the primary's batches, can ask of
-/// its host. These state machines do no I/O. The host is the code that runs them, and owns the disk, network and keys.
-/// </summary>
+/// <summary>The actions that a <see cref="Replica"/> or its <see cref="Leader"/> can ask of its host.</summary>
 internal enum EffectKind : byte
 {
     /// <summary>No effect. An effect buffer never contains this kind.</summary>
@@ -59,8 +56,8 @@ internal enum EffectKind : byte
 }
 
 /// <summary>
-/// One action that the host must perform. It is a struct, so filling an <see cref="EffectBuffer"/> allocates no object
-/// for each effect.
+/// One action that a state machine asks its host to perform, such as sending a message. It is a struct, so filling an
+/// <see cref="EffectBuffer"/> allocates no object for each effect.
 /// </summary>
 internal readonly struct Effect
 {

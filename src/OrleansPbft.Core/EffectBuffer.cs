@@ -2,10 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The actions, such as sending a message, that a state machine asks for while it handles one input (a step). The host,
-/// which runs the state machine, must perform them in this order.
-/// </summary>
+/// <summary>The <see cref="Effect"/>s of one step. The host must perform them in this order.</summary>
 /// <remarks>
 /// The host owns, drains and reuses the buffer. The order is a contract: a journal record comes before every message
 /// that relies on the record.

@@ -24,10 +24,7 @@ internal enum EvidenceKind : byte
     /// <summary>The primary of a view signed a NEW-VIEW that does not follow from its VIEW-CHANGEs.</summary>
     WrongNewView,
 
-    /// <summary>
-    /// During a state transfer, a peer sent a part (chunk) of the state that does not match the checkpoint digest that
-    /// a quorum signed.
-    /// </summary>
+    /// <summary>During a state transfer, a peer sent a chunk that does not match the certified digest.</summary>
     WrongChunk,
 
     /// <summary>

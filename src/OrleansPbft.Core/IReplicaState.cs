@@ -40,10 +40,7 @@ internal interface IReplicaState
 
     // Pacemaker
 
-    /// <summary>
-    /// The first view that this replica has not given up. Giving up a view is a permanent vote to end it. The replica
-    /// leaves the view when a quorum has given it up.
-    /// </summary>
+    /// <summary>The first view that this replica has not given up.</summary>
     View WantedView { get; }
 
     /// <summary>
@@ -94,10 +91,7 @@ internal interface IReplicaState
 
     SequenceNumber LastExecuted { get; }
 
-    /// <summary>
-    /// True once the last batch of the epoch (the period with the current cluster configuration) is executed. Later
-    /// slots are never executed.
-    /// </summary>
+    /// <summary>True once the last batch of the epoch is executed. Later slots are never executed.</summary>
     bool HasEnded { get; }
 
     /// <summary>True if a checkpoint is not computed yet, but this replica has all the batches that lead to it.</summary>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The kinds of input that a <c>Replica</c> gets from its host, the code that runs the replica and does its I/O.
-/// </summary>
+/// <summary>The kinds of input that a <c>Replica</c> gets from its host.</summary>
 internal enum InputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>
@@ -12,8 +10,7 @@ internal enum InputKind : byte
     Request,
 
     /// <summary>
-    /// A PRE-PREPARE arrived: from the primary, relayed by a peer, or from this replica's own <see cref="Leader"/>,
-    /// which makes the batches while the replica is the primary.
+    /// A PRE-PREPARE arrived: from the primary, relayed by a peer, or from this replica's own <see cref="Leader"/>.
     /// </summary>
     PrePrepare,
 

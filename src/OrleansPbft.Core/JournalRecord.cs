@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The kinds of record in a replica's journal (write-ahead log). The replica makes a record durable before it sends a
-/// message that relies on the record.
+/// The kinds of record in a replica's journal. The replica makes a record durable before it sends a message that relies
+/// on the record.
 /// </summary>
 internal enum JournalRecordKind : byte
 {
@@ -54,8 +54,8 @@ internal enum JournalRecordKind : byte
     Certificate,
 
     /// <summary>
-    /// This replica has given up all views before the record's view, which means that it has permanently voted to end
-    /// them. It keeps voting in its current view until a quorum has given up that view.
+    /// This replica has given up all views before the record's view. It keeps voting in its current view until a quorum
+    /// has given up that view.
     /// </summary>
     ViewsGivenUp,
 

@@ -48,7 +48,7 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>
     /// During a state transfer, a peer did not answer in time, sent something wrong, or no longer has the state. Other
-    /// peers are asked for those parts of the state instead.
+    /// peers are asked for those chunks instead.
     /// </summary>
     DonorDropped,
 
@@ -98,17 +98,14 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>
     /// This replica has found damage in its stored state, and now compares the whole state with its certified digest,
-    /// one range of keys at a time. <see cref="ProtocolEvent.Detail"/> says what is damaged.
+    /// one range at a time. <see cref="ProtocolEvent.Detail"/> says what is damaged.
     /// </summary>
     StateDamaged,
 
     /// <summary>All key ranges of the damaged state are intact again, and saved.</summary>
     StateRepaired,
 
-    /// <summary>
-    /// This replica begins to run the grain calls of a batch that is not ordered yet (a draft). The event has the
-    /// draft's digest and slot.
-    /// </summary>
+    /// <summary>This replica begins to try a draft. The event has the draft's digest and slot.</summary>
     TrialStarted,
 
     /// <summary>This replica has ended its trial of the draft with this digest, for slot n.</summary>
@@ -146,9 +143,7 @@ internal enum SuspicionCause : byte
     /// <summary>Nothing was executed for the request time-out, although a request waited.</summary>
     NoProgress,
 
-    /// <summary>
-    /// The primary's term (its fixed time in office) is over. This is the planned rotation, and no fault.
-    /// </summary>
+    /// <summary>The primary's term is over. This is the planned rotation, and no fault.</summary>
     TermEnded,
 
     /// <summary>The primary was caught equivocating.</summary>

@@ -107,7 +107,7 @@ public sealed record ProtocolOptions
     public int MaxStateMiB { get; set; } = 8192;
 
     /// <summary>
-    /// How many MiB of the ledger each replica retains (docs/guides/receipts.md). The ledger is a tamper-evident log
+    /// How many MiB of the ledger each replica retains (see <c>pbft docs receipts</c>). The ledger is a tamper-evident log
     /// with an entry for each recorded operation. The oldest entries beyond that size are dropped. The ledger cannot be
     /// turned on or off after the cluster was founded.
     /// </summary>
@@ -122,7 +122,7 @@ public sealed record ProtocolOptions
     public int CallIdRetentionSeconds { get; set; } = DefaultCallIdRetentionSeconds;
 
     /// <summary>
-    /// The version of the messages, records and results that the cluster uses (docs/reference/compatibility.md). Until
+    /// The version of the messages, records and results that the cluster uses (see <c>pbft docs compatibility</c>). Until
     /// this version is raised, a newer release of OrleansPbft behaves like the older release, so an upgrade can be
     /// rolled back.
     /// </summary>
@@ -183,7 +183,7 @@ public sealed record ProtocolOptions
     /// <value>30 s by default; <see cref="ViewChangeTimeout"/> to 1 h.</value>
     public TimeSpan MaxViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a primary leads a busy cluster before the next replica takes over (ADR 0042).</summary>
+    /// <summary>How long a primary leads a busy cluster before the next replica takes over.</summary>
     /// <remarks>
     /// A slow or censoring primary does harm for at most one term at a time. After a whole term without requests the
     /// term begins again, so an idle cluster keeps its primary. Use at least 100 times the latency between replicas.
@@ -219,8 +219,8 @@ public sealed record ProtocolOptions
 
     /// <summary>
     /// The limit on the state's changes since the last checkpoint, in bytes plus a fixed cost for each key. Once it is
-    /// reached, requests are deferred: they are not executed, and are ordered again after the next checkpoint. That
-    /// bounds the memory of the changes. All replicas must use the same value, so only tests lower it.
+    /// reached, requests are deferred until after the next checkpoint. That bounds the memory of the changes. All
+    /// replicas must use the same value, so only tests lower it.
     /// </summary>
     internal int MaxChangedWeight { get; init; } = 32 << 20;
 
@@ -266,8 +266,8 @@ public sealed record ProtocolOptions
     internal long LedgerBytes => (long)LedgerMiB << 20;
 
     /// <summary>
-    /// The checkpoint at which the current cluster configuration (epoch) starts, which in a new cluster is the empty
-    /// state. Users do not configure it.
+    /// The checkpoint at which the current epoch starts, which in a new cluster is the empty state. Users do not
+    /// configure it.
     /// </summary>
     internal CheckpointId Start { get; init; }
 
@@ -278,8 +278,7 @@ public sealed record ProtocolOptions
     internal int MaxClientWork { get; init; } = Work.OfClientInBatch;
 
     /// <summary>
-    /// How far ahead of the cluster's agreed time, which follows the batches' timestamps, a session may expire. It is
-    /// part of the protocol. Only the simulator lowers it.
+    /// How far ahead of the agreed time a session may expire. It is part of the protocol. Only the simulator lowers it.
     /// </summary>
     internal TimeSpan MaxSessionLifetime { get; init; } = TimeSpan.FromMinutes(10);
 

@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One replica as a state machine. Its host, the code that runs it, passes in one input at a time, and performs the
-/// resulting effects, such as sending messages. This class routes the inputs between the replica's components.
+/// One replica as a state machine. Its <em>host</em> is the code that runs it, and that owns the disk, the network and
+/// the keys. In each <em>step</em> the host passes in one input, and then performs the resulting <see cref="Effect"/>s.
+/// This class routes the inputs between the replica's components.
 /// </summary>
 /// <remarks>
 /// The protocol is that of Castro and Liskov, "Practical Byzantine Fault Tolerance and Proactive Recovery", TOCS 2002.
@@ -30,9 +31,7 @@ internal sealed class Replica : IReplicaState
     private readonly EndorsementCollector _collector;
     private readonly ReplicaComponent[] _components;
 
-    /// <summary>
-    /// Makes a replica in view 0, at the start of its epoch (a period with one cluster configuration).
-    /// </summary>
+    /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
     /// <exception cref="ArgumentException">
     /// The options contradict each other, or the replica is not in the cluster.
     /// </exception>
@@ -48,10 +47,10 @@ internal sealed class Replica : IReplicaState
         _agreement.Log.Truncate(options.Start.Sequence);
         _viewChanger = new(_context, _agreement);
 
-        // The components are polled in this order. The Leader, which makes the batches, must learn that this replica is
-        // the primary before the request pool sends it requests. The pacemaker checks the view's time-outs only after
-        // execution and the pool are up to date.
-        // The components that run grain code come last, because no batch can be executed while that code runs.
+        // The components are polled in this order. The leader must learn that this replica is the primary before the
+        // request pool sends it requests. The pacemaker checks the view's time-outs only after execution and the pool
+        // are up to date. The components that run grain code come last, because no batch can be executed while that
+        // code runs.
         var prefetcher = new Prefetcher(_context, state);
         _jobs = new(_context);
         _endorser = new(_context, state, _jobs);
@@ -309,7 +308,6 @@ internal sealed class Replica : IReplicaState
             _context.Self,
             Condition,
             View,
-            _context.Options.Cluster.PrimaryOf(View),
             LastExecuted,
             StableCheckpoint,
             _executor.ComputeDigest(),

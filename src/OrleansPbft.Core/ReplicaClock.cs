@@ -1,8 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The time as a replica sees it. The replica reads no clock itself. Its host, the code that runs the replica, passes
-/// the time in with each input.
+/// The time as a replica sees it. The replica reads no clock itself. Its host passes the time in with each input.
 /// </summary>
 /// <remarks>
 /// Time-outs count only while the replica runs. So a replica whose process was paused does not suspect the primary

@@ -90,9 +90,9 @@ internal abstract class ReplicaComponent(ReplicaContext context)
     protected View LastActiveView => Replica.LastNewView?.View ?? View.Initial;
 
     /// <summary>
-    /// True if this replica may reply to clients. It may not while its state differs from a checkpoint that a quorum
-    /// signed, after no quorum could agree on a checkpoint, or while a state that it has fetched from peers is not yet
-    /// safely on disk.
+    /// True if this replica may reply to clients. It may not while its state differs from a certified checkpoint, after
+    /// no quorum could agree on a checkpoint, or while a state that it has fetched from peers is not yet safely on
+    /// disk.
     /// </summary>
     protected bool CanReply => !Replica.IsSplit && !Replica.IsDiverged && Replica.IsStateDurable;
 

@@ -8,7 +8,7 @@ internal abstract record ReplicaEvent
     /// <summary>The primary of the current view has signed something that no correct primary signs.</summary>
     public sealed record PrimaryEquivocated : ReplicaEvent;
 
-    /// <summary>A quorum has permanently voted to end all views before <paramref name="Next"/>.</summary>
+    /// <summary>A quorum has given up all views before <paramref name="Next"/>.</summary>
     public sealed record ViewEnded(View Next) : ReplicaEvent;
 
     /// <summary>This replica has left its view, and waits for a NEW-VIEW.</summary>

@@ -36,14 +36,12 @@ internal enum ReplicaCondition
 /// <param name="InFlight">How many sequence numbers were proposed or voted on, and are not executed yet.</param>
 /// <param name="Evidence">How many protocol violations of peers the replica has reported since it started.</param>
 /// <param name="AgreedTime">
-/// The replicated clock, which follows the batches' timestamps, after the last executed batch with requests; zero
-/// before the first such batch.
+/// The agreed time after the last executed batch with requests; zero before the first such batch.
 /// </param>
 internal sealed record ReplicaSnapshot(
     ReplicaId Id,
     ReplicaCondition Condition,
     View View,
-    ReplicaId Primary,
     SequenceNumber LastExecuted,
     SequenceNumber StableCheckpoint,
     Digest? StateDigest,

@@ -5,9 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// What this process knows about one epoch, which is a period in which the cluster's configuration is fixed: the
-/// members (organisations with one replica each), the options, the keys of this process's replicas, and the verifiers
-/// of messages.
+/// What this process knows about one epoch: the members, the options, the keys of this process's replicas, and the
+/// verifiers of messages.
 /// </summary>
 internal sealed class EpochContext : IReplicaEpoch
 {
@@ -49,8 +48,7 @@ internal sealed class EpochContext : IReplicaEpoch
     public ClusterInfo Info { get; }
 
     /// <summary>
-    /// The certified configurations of all epochs up to this epoch. Null for a local cluster, which runs all replicas
-    /// in one process and has no epochs.
+    /// The certified configurations of all epochs up to this epoch. Null for a local cluster, which has no epochs.
     /// </summary>
     public ClusterFile? File { get; }
 
@@ -120,8 +118,8 @@ internal sealed class EpochContext : IReplicaEpoch
     /// </param>
     /// <param name="inactive">Why the member runs no replica; null if it runs a replica.</param>
     /// <param name="proposed">
-    /// A proposed configuration to use in place of the file's current configuration. The result is then only a trial,
-    /// and must not be used to run a replica.
+    /// A proposed configuration to use in place of the file's current configuration. The result is then only for a dry
+    /// run, and must not be used to run a replica.
     /// </param>
     /// <param name="signatures">
     /// A verifier whose cache the members of a simulation share; null to create a new verifier.

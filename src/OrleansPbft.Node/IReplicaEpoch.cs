@@ -3,16 +3,15 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The epoch (a period with fixed replicas, keys and options) that a <see cref="ReplicaHost"/> is built for. Silos use
-/// <see cref="EpochContext"/>. Most simulations have their own implementation, because they are much faster without
-/// cryptography.
+/// The epoch that a <see cref="ReplicaHost"/> is built for. Silos use <see cref="EpochContext"/>. Most simulations have
+/// their own implementation, because they are much faster without cryptography.
 /// </summary>
 internal interface IReplicaEpoch
 {
     /// <summary>The id of the cluster, which is the same in all epochs.</summary>
     ClusterId Id { get; }
 
-    /// <summary>The id by which an envelope (an encoded, authenticated message) is bound to this epoch.</summary>
+    /// <summary>The id by which an envelope is bound to this epoch.</summary>
     ClusterId EpochId => Id;
 
     ProtocolOptions Options { get; }
@@ -36,8 +35,8 @@ internal sealed record ReplicaWire(
     public FaultSwitch? Faults { get; init; }
 
     /// <summary>
-    /// The replica's signing key, for the Merkle roots of the ledger (the log of executed operations) and for the
-    /// messages of injected faults. Null in a simulation without keys.
+    /// The replica's signing key, for the Merkle roots of the ledger and for the messages of injected faults. Null in a
+    /// simulation without keys.
     /// </summary>
     public KeyPair? VotingKey { get; init; }
 }

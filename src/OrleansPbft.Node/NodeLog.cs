@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The log messages of a <see cref="PbftNode"/>, by event id. 1000s: the journal. 1300s: configuration changes
-/// (epochs). 2000s: evidence of faulty replicas. 3000s: the event loop.
+/// The log messages of a <see cref="PbftNode"/>, by event id. 1000s: the journal. 1300s: epochs. 2000s: evidence of
+/// faulty replicas. 3000s: the event loop.
 /// </summary>
 internal static partial class NodeLog
 {

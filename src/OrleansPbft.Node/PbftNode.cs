@@ -1,14 +1,13 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Runs the replica of one member (an organisation in the cluster). Each change of the cluster's configuration begins a
-/// new epoch, for which the node replaces the replica and its journal (write-ahead log). Silos and the simulator both
-/// run this class, and supply its clock, disk and network (ADR 0058).
+/// Runs the replica of one member. For each new epoch, the node replaces the replica and its journal. Silos and the
+/// simulator both run this class, and supply its clock, disk and network (ADR 0058).
 /// </summary>
 /// <remarks>
-/// The node is passive. Its single owner supplies the thread, and hosts the component that batches requests for the
-/// primary (the leader). Whenever the node signals new work, and at <see cref="WakeAt"/>, the owner calls
-/// <see cref="BeginIteration"/> and runs one iteration of the returned event loop.
+/// The node is passive. Its single owner supplies the thread, and hosts the leader. Whenever the node signals new work,
+/// and at <see cref="WakeAt"/>, the owner calls <see cref="BeginIteration"/> and runs one iteration of the returned
+/// event loop.
 /// </remarks>
 internal sealed class PbftNode : IDisposable
 {
@@ -36,8 +35,8 @@ internal sealed class PbftNode : IDisposable
     public EpochManager? Epochs { get; }
 
     /// <summary>
-    /// Tells the cluster which application build this member runs, and whether the member is ready for a proposed
-    /// configuration. Null in a cluster without epochs.
+    /// Tells the cluster which program this member runs, and whether the member is ready for a proposed configuration.
+    /// Null in a cluster without epochs.
     /// </summary>
     public MemberAgent? Agent { get; }
 

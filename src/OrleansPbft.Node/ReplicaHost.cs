@@ -7,10 +7,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// A replica with its state, journal, keys, event loop and monitor. A host lasts for one epoch, which is a period in
-/// which the cluster's configuration is fixed.
-/// </summary>
+/// <summary>A replica with its state, journal, keys, event loop and monitor. A host lasts for one epoch.</summary>
 /// <remarks>Thread-safe, except for what <see cref="ReplicaLoop"/> reserves for its owner.</remarks>
 internal sealed class ReplicaHost : IDisposable
 {
@@ -99,7 +96,7 @@ internal sealed class ReplicaHost : IDisposable
     /// <inheritdoc cref="ReplicaMonitor.Health"/>
     public ReplicaHealthDocument Health => Monitor.Health;
 
-    /// <summary>Queues an envelope (an encoded message) for the replica. Never waits, and never throws.</summary>
+    /// <summary>Queues an envelope for the replica. Never waits, and never throws.</summary>
     /// <remarks>
     /// A grain may still hold an envelope that was verified for the previous epoch. That verification is not valid in
     /// this epoch, so the envelope is verified again.

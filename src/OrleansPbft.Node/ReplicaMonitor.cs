@@ -8,7 +8,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// Watches a replica's event loop, and publishes its status, health and gauges. The monitor also sends the replica's
-/// HEALTH messages (periodic reports to its peers), and makes a primary with a slow disk ask for a view change.
+/// HEALTH messages, and makes a primary with a slow disk ask for a view change.
 /// </summary>
 /// <remarks>Any thread may use the public members. The properties never wait for the loop, so probes can read them.</remarks>
 internal sealed class ReplicaMonitor : ILoopObserver
@@ -29,7 +29,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private readonly RecentCallProblems _callProblems = new();
     private readonly HealthTracker _health;
     private readonly PeerProgress _peers;
-    private readonly LongestStep _longestStep;
+    private readonly LongestIteration _longestIteration;
     private readonly long[] _ignored = new long[IgnoreNames.Length];
 
     // This array is immutable, because other threads read it while the loop runs.
@@ -62,15 +62,13 @@ internal sealed class ReplicaMonitor : ILoopObserver
         _log = resources.Log;
         _health = new(Id, _options, context.Clock);
         _peers = new(_options.Cluster.Replicas);
-        _longestStep = new(Id, _log);
+        _longestIteration = new(Id, _log);
     }
 
     /// <inheritdoc cref="IReplicaEpoch.AwaitsProgram"/>
     public bool AwaitsProgram { get; init; }
 
-    /// <summary>
-    /// Called after every iteration, once the last checkpoint before a change of the cluster's configuration is stable.
-    /// </summary>
+    /// <summary>Called after every iteration, once the last checkpoint of the epoch is stable.</summary>
     public Action? OnEnded { get; set; }
 
     /// <summary>Called after an iteration that has changed the replica's condition or its last executed batch.</summary>
@@ -103,7 +101,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
                 stats.Queued,
                 _loop.WaitingReplies,
                 _peers,
-                _longestStep.Duration
+                _longestIteration.Duration
             );
         }
     }
@@ -216,7 +214,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
 
     void ILoopObserver.OnHalted(Exception reason) => _log.Halted(Id, _machine.LastExecuted, reason);
 
-    void ILoopObserver.OnIterated(in IterationCost cost) => _longestStep.OnIterated(_context.Clock.Now, cost);
+    void ILoopObserver.OnIterated(in IterationCost cost) => _longestIteration.OnIterated(_context.Clock.Now, cost);
 
     void ILoopObserver.OnPerformed()
     {

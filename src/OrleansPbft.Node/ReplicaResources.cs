@@ -33,9 +33,7 @@ internal sealed record ReplicaResources
 
     public SessionKeyOptions SessionKeys { get; init; } = new();
 
-    /// <summary>
-    /// About how much memory each service may use to cache the stored key-value pairs that it has not changed.
-    /// </summary>
+    /// <summary>About how much memory each service may use to cache the stored rows that it has not changed.</summary>
     public long StateCacheBytes { get; init; }
 
     public bool AllowsFaults { get; init; }

@@ -4,7 +4,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Where a replica keeps its journal (write-ahead log) and the rows (key-value pairs) of its state.</summary>
+/// <summary>Where a replica keeps its journal and the rows of its state.</summary>
 internal sealed class ReplicaStorage(IReplicaJournal journal, IStateStorage rows)
 {
     private RecoveredJournal? _recovered;

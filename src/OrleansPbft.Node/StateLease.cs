@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Keeps the state of a stable checkpoint readable until the lease is disposed of, or until a change of the cluster's
-/// configuration replaces the replica.
+/// Keeps the state of a stable checkpoint readable until the lease is disposed of, or until a new epoch replaces the
+/// replica.
 /// </summary>
 internal sealed class StateLease(StateSnapshot state, CheckpointCertificate certificate, Action release) : IDisposable
 {

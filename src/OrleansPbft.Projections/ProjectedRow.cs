@@ -3,8 +3,7 @@ using Microsoft.EntityFrameworkCore;
 namespace OrleansPbft;
 
 /// <summary>
-/// The base class of the rows of a projection, which copies the data of replicated grains into database tables. The
-/// projection sets these columns.
+/// The base class of the rows of a <see cref="Projection{TContext}"/>. The projection sets these columns.
 /// </summary>
 [Index(nameof(GrainHash))]
 public abstract class ProjectedRow

@@ -10,8 +10,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// A background service that keeps database tables up to date with replicated grains. Inject the service to wait until
-/// the tables reflect a write, and register it as a health check (docs/guides/projections.md).
+/// A <em>projection</em>: a background service that keeps database tables up to date with replicated grains. Inject the
+/// service to wait until the tables reflect a write, and register it as a health check (see <c>pbft docs projections</c>).
 /// </summary>
 /// <remarks>
 /// The projection fills its tables from a scan of all stored grain data, and follows the change feed, the cluster's

@@ -5,7 +5,7 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Chooses which fields, states and collections of replicated grains are copied into database rows
-/// (docs/guides/projections.md).
+/// (see <c>pbft docs projections</c>).
 /// </summary>
 public sealed class ProjectionBuilder
 {

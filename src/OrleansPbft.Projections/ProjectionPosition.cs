@@ -8,7 +8,7 @@ namespace OrleansPbft;
 /// <c>DbSet&lt;ProjectionPosition&gt;</c> to the context. Do not modify the row. Deleting it starts a fill, which copies
 /// all grain data into the tables again.
 /// </summary>
-/// <remarks>The positions are <see cref="EventPosition"/>s in the cluster's log of changes.</remarks>
+/// <remarks>The positions are <see cref="EventPosition"/>s in the cluster's change feed.</remarks>
 public sealed class ProjectionPosition
 {
     /// <summary>The name of the context's class.</summary>

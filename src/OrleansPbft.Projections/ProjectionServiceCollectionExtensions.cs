@@ -4,7 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace OrleansPbft;
 
 /// <summary>
-/// Adds projections to a host. A projection copies the data of replicated grains into Entity Framework tables.
+/// Adds a <see cref="Projection{TContext}"/> to a host, which keeps Entity Framework tables up to date.
 /// </summary>
 public static class ProjectionServiceCollectionExtensions
 {

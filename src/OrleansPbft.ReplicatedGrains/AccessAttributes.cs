@@ -3,7 +3,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// Lets only other replicated grains call a method, or all methods of a class or interface. Every replica checks this.
+/// Lets only other replicated grains call a method, or all methods of a class or interface. The replicas check this.
 /// Any other caller gets an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
 /// <param name="callers">The interfaces of the grains that may call. An empty list allows all grains.</param>

@@ -243,9 +243,7 @@ public static class GrainDataExtensions
 
     /// <summary>Replaces the name and the roles of a client.</summary>
     /// <remarks>In a cluster with domains, a key gets its first name with <see cref="EnrollAsync"/>.</remarks>
-    /// <param name="authority">
-    /// A client that the cluster's configuration names as a role authority, which may assign names and roles.
-    /// </param>
+    /// <param name="authority">A client that the cluster's configuration names as a role authority.</param>
     /// <param name="client">The client that receives the name and the roles.</param>
     /// <param name="name">
     /// A name that no other client has: 1 to 64 ASCII letters, digits and the signs <c>- _ . :</c>, including
@@ -320,7 +318,7 @@ public static class GrainDataExtensions
     /// <summary>
     /// Lets a named client make calls on behalf of users, with <see cref="UserClientExtensions.ForUser"/>.
     /// </summary>
-    /// <param name="authority">A client with the key of the cluster's role authority.</param>
+    /// <param name="authority">A client with the key of a role authority.</param>
     /// <param name="client">The client, such as a web server.</param>
     /// <param name="users">
     /// The users' domain and the roles that they may have. This replaces an earlier grant, and null revokes the grant.

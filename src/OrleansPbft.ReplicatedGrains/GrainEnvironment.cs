@@ -5,9 +5,9 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// Replacements for .NET's clock and random values, to which the build redirects the code of grains. In a replicated
-/// call (a grain call that a replica executes) they return values that all replicas agree on. Anywhere else they use
-/// the machine's clock and random numbers.
+/// Replacements for .NET's clock and random values, to which the build redirects the code of grains. In a
+/// <em>replicated call</em>, which is a grain call that a replica runs, they return values that all replicas agree on.
+/// Anywhere else they use the machine's clock and random numbers.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

@@ -4,10 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>
-/// An event that a replicated grain has published. At least f + 1 replicas have confirmed the event, so at least one
-/// correct replica has.
-/// </summary>
+/// <summary>An event that a replicated grain has published. At least f + 1 replicas have confirmed the event.</summary>
 public sealed class GrainEvent
 {
     private readonly GrainEventDocument _event;

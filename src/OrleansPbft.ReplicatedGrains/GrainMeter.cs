@@ -9,8 +9,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Meters the code of replicated grains, so that a call that exceeds a limit is stopped whatever the speed of the
-/// machine. Work is counted in steps: a method call or a loop iteration is one step. The weaver, a build tool, inserts
-/// the calls of these methods into grain code (ADR 0030). Outside of a grain call at a replica they do nothing.
+/// machine. Work is counted in <em>steps</em>: a method call or a loop iteration is one step. The build inserts the
+/// calls of these methods into grain code. Outside of a grain call at a replica they do nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

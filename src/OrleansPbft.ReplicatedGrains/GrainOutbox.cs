@@ -4,8 +4,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// A request from a grain to a member of the cluster (an organisation that runs one replica), of up to 16 KiB.
-/// The handler is chosen by the <c>[Alias]</c> of the request's class, or else by the full name of that class.
+/// A request from a grain to a member of the cluster, of up to 16 KiB. The handler is chosen by the <c>[Alias]</c> of
+/// the request's class, or else by the full name of that class.
 /// </summary>
 /// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB.</typeparam>
 [SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
@@ -69,8 +69,8 @@ public sealed record OutboxResult<TAnswer>(
 public sealed class OutboxRefusedException(string message) : Exception(message);
 
 /// <summary>
-/// Lets a grain ask the cluster's members to act in the outside world, for example to call a web service
-/// (docs/guides/outbox.md).
+/// The <em>outbox</em> lets a grain ask the cluster's members to act in the outside world, for example to call a web
+/// service (see <c>pbft docs outbox</c>).
 /// </summary>
 /// <remarks>
 /// A request is stored together with the other changes of the grain call, and is discarded if that call fails. Once the
@@ -82,10 +82,7 @@ public sealed class GrainOutbox
 
     internal GrainOutbox(GrainActivation grain) => _grain = grain;
 
-    /// <summary>
-    /// The names of the members. In a local cluster, which runs all replicas in one process, they are <c>replica-0</c>
-    /// and so on.
-    /// </summary>
+    /// <summary>The names of the members. In a local cluster they are <c>replica-0</c> and so on.</summary>
     public IReadOnlyList<string> Members => _grain.RequireOpen().Transaction.Members.Names;
 
     /// <summary>Sends a request to one member. No other member checks the answer, so a faulty member can lie.</summary>
@@ -132,10 +129,7 @@ public sealed class GrainOutbox
                 $"There is no member '{member}', only: {string.Join(", ", Members)}."
             );
 
-    /// <summary>
-    /// Sends a request to all members, and accepts the first answer that f + 1 of them give. At least one of those
-    /// members is correct.
-    /// </summary>
+    /// <summary>Sends a request to all members, and accepts the first answer that f + 1 of them give.</summary>
     /// <param name="request">
     /// The request, of up to 16 KiB. Every member handles it, so it should have no side effects.
     /// </param>

@@ -1,8 +1,8 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// Marks the interface of a replicated grain. The replicas agree on the order of all calls, each of them executes every
-/// call, and the caller gets the answer that f + 1 of them gave.
+/// Marks the interface of a replicated grain. At least f + 1 replicas run each call, and the outcome on which f + 1
+/// agree takes effect at all replicas, in the same order.
 /// </summary>
 /// <remarks>
 /// The interface also extends one of Orleans' key interfaces, such as <see cref="IGrainWithStringKey"/>. Methods return

@@ -6,7 +6,7 @@ namespace OrleansPbft;
 /// eight parts makes a compound index. A grain is not listed while the value, or a part of it, is null.</para>
 /// <para>The getter runs whenever the grain is saved, and may use only that grain's key and stored data. If the getter
 /// fails, the call fails. After an upgrade that adds the index or changes the getter's code, the index is filled in the
-/// background (docs/guides/indexes.md).</para>
+/// background (see <c>pbft docs indexes</c>).</para>
 /// <para>A client may query the index if it may read the keys and the states of all grains of the class, or if an
 /// <see cref="AllowReadAttribute"/> on the property allows it.</para>
 /// </remarks>

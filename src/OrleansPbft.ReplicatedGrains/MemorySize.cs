@@ -67,7 +67,7 @@ internal static class MemorySize
         };
 
     private static long OfFields(Type type) =>
-        type.GetFields(Member.Own).Sum(static field => Align(OfValue(field.FieldType)));
+        type.GetFields(TypeMember.Own).Sum(static field => Align(OfValue(field.FieldType)));
 
     private static long OfTypeArguments(Type type) =>
         type.GenericTypeArguments.Sum(static argument => Align(OfValue(argument)));

@@ -5,8 +5,7 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft;
 
 /// <summary>
-/// One attempt of a member (an organisation that runs one replica) to handle a request that a grain has sent through
-/// its <see cref="GrainOutbox"/>.
+/// One attempt of a member to handle a request that a grain has sent through its <see cref="GrainOutbox"/>.
 /// </summary>
 /// <param name="Id">
 /// The id of the request, which is the same in every attempt, also after a restart. Pass it to external systems as an
@@ -34,7 +33,7 @@ public sealed record OutboxContext(
 /// <summary>Registers the handlers with which a member carries out the outbox requests of grains.</summary>
 public static class OutboxServiceCollectionExtensions
 {
-    /// <summary>Handles the requests of a type that grains send to this silo's member (docs/guides/outbox.md).</summary>
+    /// <summary>Handles the requests of a type that grains send to this silo's member (see <c>pbft docs outbox</c>).</summary>
     /// <param name="services">The silo's services.</param>
     /// <param name="handler">
     /// Carries out a request, and need not be deterministic. The handler runs at least once for each request, and for

@@ -10,9 +10,9 @@ namespace OrleansPbft;
 /// <para>One call from outside is one transaction. A call that throws has changed nothing, also in the grains that it
 /// called. The grain's fields are stored after each call, except injected services and those marked
 /// <c>[NonSerialized]</c>. The constructor runs for each call.</para>
-/// <para>Every replica runs the code by itself, so it must compute the same everywhere, and wait for nothing but other
-/// replicated grains. The build finds most mistakes, and a call on which the replicas cannot agree fails without effect
-/// (docs/guides/determinism.md).</para>
+/// <para>Several replicas run each call independently, so the code must compute the same everywhere, and wait for
+/// nothing but other replicated grains. The build finds most mistakes, and a call on which the replicas cannot agree
+/// fails without effect (see <c>pbft docs determinism</c>).</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -70,11 +70,12 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>
     /// The client that signed the call. In a call between grains, this is still the client that started the
-    /// transaction. For calls through HTTP or Orleans, the signing client is the silo.
+    /// transaction. For a call through HTTP or Orleans, that is the silo's key, or the application's key from
+    /// <c>AddPbftClient</c>. For a call through a <see cref="SigningClient"/>, it is the user's key.
     /// </summary>
     /// <exception cref="OperationRejectedException">
     /// The transaction has no caller. It runs a reminder, a stream item, an outbox callback, or a one-way call whose
-    /// caller was revoked (docs/guides/callers.md).
+    /// caller was revoked (see <c>pbft docs callers</c>).
     /// </exception>
     protected ClientId Caller =>
         Transaction.Caller
@@ -94,15 +95,11 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     protected string? CallerDomain => Transaction.CallerInfo?.Domain;
 
-    /// <summary>
-    /// The name that the role authority (a client that may assign names and roles) gave to <see cref="Caller"/> itself;
-    /// null if it has none.
-    /// </summary>
+    /// <summary>The name that a role authority gave to <see cref="Caller"/> itself; null if it has none.</summary>
     protected string? ClientName => Transaction.ClientInfo?.Name;
 
     /// <summary>
-    /// Sends requests to the cluster's members (the organisations that run the replicas) to act in the outside world,
-    /// for example to make a payment.
+    /// Sends requests to the cluster's members to act in the outside world, for example to make a payment.
     /// </summary>
     protected GrainOutbox Outbox => new(Activation.UseCall());
 
@@ -227,7 +224,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// The history goes on with an entry that names this call's caller, but has none of its values.
     /// </summary>
     /// <remarks>
-    /// The ledger, stream items and the results of call ids may have other copies (docs/guides/erasure.md). The log of a
+    /// The ledger, stream items and the results of call ids may have other copies (see <c>pbft docs erasure</c>). The log of a
     /// journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
     /// </remarks>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
@@ -259,7 +256,7 @@ public abstract class ReplicatedGrain : IGrainBase
     }
 
     /// <summary>Lists the keys of the grains of a type that exist, in the order of their UTF-8 bytes.</summary>
-    /// <param name="after">The last key of the previous page; null for the first page.</param>
+    /// <param name="after"><see cref="KeyPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <typeparam name="TGrain">The grains' interface.</typeparam>
     /// <returns>A page of keys. A page of long keys may be shorter than the limit.</returns>

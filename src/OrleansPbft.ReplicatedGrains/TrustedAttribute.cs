@@ -3,7 +3,7 @@ namespace OrleansPbft;
 /// <summary>
 /// Exempts this code, and the code that it calls, from the build's determinism check. You promise that the code has the
 /// same result at every replica, and finishes quickly. Its own method calls and loop iterations still count toward the
-/// limit on the work of a grain call (docs/guides/determinism.md).
+/// limit on the work of a grain call (see <c>pbft docs determinism</c>).
 /// </summary>
 /// <remarks>
 /// On an interface, the promise covers every class that implements it. On a parameter of a grain's constructor, it
@@ -24,7 +24,7 @@ public sealed class TrustedAttribute : Attribute;
 /// <summary>
 /// Lets the grains of this project use a library whose code the build neither checks for determinism nor counts toward
 /// a call's work limit. You promise that every library call of the grains has the same result at every replica, and
-/// finishes quickly (docs/guides/determinism.md).
+/// finishes quickly (see <c>pbft docs determinism</c>).
 /// </summary>
 /// <param name="name">The name of the library's assembly, such as <c>FluentValidation</c>.</param>
 [AttributeUsage(AttributeTargets.Assembly, AllowMultiple = true)]

@@ -3,8 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Sends envelopes, which are encoded messages with their signature or MAC. No method blocks or throws. An envelope may
-/// be lost, because the protocol retransmits.
+/// Sends envelopes. No method blocks or throws. An envelope may be lost, because the protocol retransmits.
 /// </summary>
 internal interface IEnvelopeSink
 {

@@ -5,11 +5,11 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The kind of cluster that a silo runs: a local cluster (all replicas in this process), an Orleans cluster (one
-/// replica on each silo), or a federation (independent silos with one replica each). The method that adds the replicas
-/// chooses the kind once, and registers its <see cref="IPeers"/>, <see cref="IClientGateway"/>,
-/// <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, except in a local cluster,
-/// <see cref="MemberNetwork"/>.
+/// The kind of cluster that a silo runs: a <em>local cluster</em> has all replicas in one process, an <em>Orleans
+/// cluster</em> has one replica on each of its silos, and a <em>federation</em> has independent silos with one replica
+/// each. The method that adds the replicas chooses the kind once, and registers its <see cref="IPeers"/>,
+/// <see cref="IClientGateway"/>, <see cref="IClientConnector"/>, <see cref="INodeProvider"/> and, except in a local
+/// cluster, <see cref="MemberNetwork"/>.
 /// </summary>
 /// <param name="Method">The name of the builder method that chose the kind, for error messages.</param>
 /// <param name="Folder">The folder with this silo's keys and cluster configuration; null for a local cluster.</param>
@@ -23,8 +23,7 @@ internal record ClusterKind(string Method, ReplicaFolder? Folder = null)
 }
 
 /// <summary>
-/// Makes a silo's nodes, each of which runs one replica, and adds them to <see cref="SiloNodes"/>. The implementation
-/// depends on the kind of cluster.
+/// Makes a silo's nodes, and adds them to <see cref="SiloNodes"/>. The implementation depends on the kind of cluster.
 /// </summary>
 internal interface INodeProvider
 {

@@ -171,7 +171,7 @@ internal static partial class Log
         1407,
         LogLevel.Warning,
         "The heap of this process can grow to {AvailableMiB} MiB, but clients and peers can make it hold {NeededMiB} MiB. "
-            + "Give the silo {LimitMiB} MiB of memory, or lower its limits as docs/guides/storage.md describes"
+            + "Give the silo {LimitMiB} MiB of memory, or lower its limits as 'pbft docs storage' describes"
     )]
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
 

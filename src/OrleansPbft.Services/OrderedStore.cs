@@ -3,10 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// Adds versions and the deletion of prefixes to a <see cref="StateTable"/>, the sorted key-value pairs
-/// (rows or entries) of one replicated service. Not thread-safe.
-/// </summary>
+/// <summary>Adds versions and the deletion of prefixes to a <see cref="StateTable"/>. Not thread-safe.</summary>
 /// <remarks>
 /// Every write takes the next revision, which becomes the entry's version. Revisions are never reused, not even after
 /// deletions, so a version always names the same value. No key may begin with <see cref="HiddenMark"/>.

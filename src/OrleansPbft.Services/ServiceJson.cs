@@ -6,8 +6,8 @@ using System.Text.Json.Serialization.Metadata;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The JSON settings for replicated grains, and for the service that lists the allowed clients. Parsing is strict, so
-/// all replicas either read the same value or reject the input.
+/// The JSON settings for replicated grains, and for the access list. Parsing is strict, so all replicas either read the
+/// same value or reject the input.
 /// </summary>
 internal static class ServiceJson
 {

@@ -18,9 +18,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
     /// <summary>The size limit of one value.</summary>
     public const int MaxBytes = 64 * PartBytes;
 
-    // A large value is split into several rows (key-value pairs) of the underlying store, because the size of a row is
-    // limited. Every part but the last has PartBytes. The first part is stored under the value's key. The keys of the
-    // other parts start with the byte FurtherPart, which never occurs in valid UTF-8.
+    // A large value is split into several rows of the underlying store, because the size of a row is limited. Every
+    // part but the last has PartBytes. The first part is stored under the value's key. The keys of the other parts
+    // start with the byte FurtherPart, which never occurs in valid UTF-8.
     public const int PartBytes = 128 << 10;
     public const byte FurtherPart = 0xFF;
 

@@ -4,11 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// What a member's voting key allows it to do in the current epoch. A member is an organisation that runs one replica,
-/// and its voting key signs that replica's messages. An epoch is a period with one cluster configuration, which lists
-/// the voting keys.
-/// </summary>
+/// <summary>What a member's voting key allows it to do in the current epoch.</summary>
 internal enum MemberStanding
 {
     /// <summary>The directory has the epoch's voting key and journal, so the replica may run.</summary>
@@ -31,8 +27,8 @@ internal enum MemberStanding
 }
 
 /// <summary>
-/// A member's directory: its voting key, the cluster file (the history of configurations) up to its epoch, the journal
-/// of that epoch, and the state (ADR 0049).
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state
+/// (ADR 0049).
 /// </summary>
 /// <remarks>
 /// <para>This class guarantees that a voting key is used with only one journal in each epoch. With a second, empty
@@ -176,8 +172,8 @@ internal sealed class MemberDirectory : IDisposable
     /// The cluster file for a new directory. A directory that has its own cluster file stays in that file's epoch.
     /// </param>
     /// <param name="loadStart">
-    /// Copies the initial state of a cluster that was founded from a backup or from old journals into the database.
-    /// Returns null if that state is not available.
+    /// Copies the initial state of a cluster that was founded from a backup file or from old journals into the
+    /// database. Returns null if that state is not available.
     /// </param>
     /// <param name="createKey">Makes a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>

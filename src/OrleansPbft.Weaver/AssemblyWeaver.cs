@@ -4,9 +4,9 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Checks the replicated grains of one compiled assembly, and weaves the assembly if the check finds no error. Weaving
-/// rewrites the IL so that the code counts its work, and uses the time and random values that the replicas have agreed
-/// on.
+/// The <em>weaver</em> checks the replicated grains of one compiled assembly, and weaves the assembly if the check
+/// finds no error. <em>Weaving</em> rewrites the IL so that the code counts its work, and uses the time and random
+/// values that the replicas have agreed on.
 /// </summary>
 internal static class AssemblyWeaver
 {

@@ -4,8 +4,8 @@ using Mono.Cecil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Keeps the compiler's output as a compressed resource of the woven (rewritten) assembly. The builds of other projects
-/// check that original code, even if they get the assembly from a package.
+/// Keeps the compiler's output as a compressed resource of the woven assembly. The builds of other projects check that
+/// original code, even if they get the assembly from a package.
 /// </summary>
 internal static class UnwovenImage
 {

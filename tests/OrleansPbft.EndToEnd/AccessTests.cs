@@ -82,7 +82,7 @@ public sealed class AccessTests(SharedSilos silos)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task The_console_needs_the_token_only_for_what_it_does_not_sign_itself()
+    public async Task The_console_needs_the_token_only_for_requests_that_it_does_not_sign()
     {
         await using var silo = await SiloProcess.StartAsync(
             $"--Pbft:Http:Token={Token}",
@@ -119,7 +119,7 @@ public sealed class AccessTests(SharedSilos silos)
 
     /// <summary>A request from another machine is treated as remote, whatever its headers claim.</summary>
     [Fact]
-    public async Task Without_a_token_other_machines_are_refused_and_the_silo_says_so_at_its_start()
+    public async Task Without_a_token_other_machines_are_refused_and_the_silo_reports_this_at_startup()
     {
         var silo = await silos.GetAsync(Elsewhere, KnownHost);
 
@@ -191,7 +191,7 @@ public sealed class AccessTests(SharedSilos silos)
     [InlineData("/v1/kv/a/../b")]
     [InlineData("/v1/kv/a/%2e%2E/b")]
     [InlineData("/v1/kv/./b")]
-    public async Task A_path_that_can_be_read_in_two_ways_is_refused(string target)
+    public async Task An_ambiguous_path_is_refused(string target)
     {
         var silo = await silos.GetAsync();
         using var connection = new System.Net.Sockets.TcpClient();
@@ -247,7 +247,7 @@ public sealed class AccessTests(SharedSilos silos)
         "Urls ('http://loopback:9104') must have an IP address or localhost",
         Traits = ["Category", "Nightly"]
     )]
-    public async Task Settings_that_make_no_sense_are_refused_and_the_token_is_not_shown(string setting, string problem)
+    public async Task Invalid_settings_are_refused_and_the_token_is_not_shown(string setting, string problem)
     {
         await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", setting]);
 

@@ -7,7 +7,7 @@ namespace OrleansPbft.EndToEnd;
 public sealed class BackupTests
 {
     [Fact]
-    public async Task A_backup_works_over_long_links_and_fails_at_a_member_that_hears_no_peer()
+    public async Task A_backup_works_over_high_latency_links_and_fails_at_an_isolated_member()
     {
         await using var cluster = await Federation.CreateAsync(
             ["--option", "LedgerMiB=16"],

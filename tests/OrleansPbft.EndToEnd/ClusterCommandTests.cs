@@ -30,7 +30,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     private string Folder => Path.Combine(_temporary.FullName, "silos");
 
     [Fact]
-    public async Task The_documented_commands_for_a_federation_do_what_they_say()
+    public async Task The_commands_for_a_federation_work_as_documented()
     {
         var outputs = await FollowAsync("## A federation");
 
@@ -48,22 +48,21 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task The_documented_commands_for_an_orleans_cluster_do_what_they_say()
+    public async Task The_commands_for_an_orleans_cluster_work_as_documented()
     {
         var outputs = await FollowAsync("## An Orleans cluster");
 
-        Assert.Equal(9, outputs.Count);
+        Assert.Equal(8, outputs.Count);
         Assert.Equal(4, Regex.Count(outputs[0], "running, process"));
         Assert.Contains("greeting = hello", outputs[2], StringComparison.Ordinal);
-        Assert.Contains("visits = 1", outputs[3], StringComparison.Ordinal);
-        Assert.Contains("greeting = again", outputs[5], StringComparison.Ordinal); // the first of its endpoints is dead
-        Assert.Matches("replica-0 .* exited with code 137\nreplica-1 .* running", outputs[6]);
-        Assert.Equal(4, Regex.Count(outputs[7], "running, process"));
-        Assert.Equal(4, Regex.Count(outputs[8], @"replica-\d stopped"));
+        Assert.Contains("greeting = again", outputs[4], StringComparison.Ordinal); // the first of its endpoints is dead
+        Assert.Matches("replica-0 .* exited with code 137\nreplica-1 .* running", outputs[5]);
+        Assert.Equal(4, Regex.Count(outputs[6], "running, process"));
+        Assert.Equal(4, Regex.Count(outputs[7], @"replica-\d stopped"));
     }
 
     [Fact]
-    public async Task If_one_port_is_taken_neither_silos_nor_keys_are_left()
+    public async Task A_port_in_use_fails_the_start_and_leaves_neither_silos_nor_keys()
     {
         using var taken = new TcpListener(IPAddress.Loopback, _first.HttpPort + 2);
         taken.Start();
@@ -142,11 +141,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             var command = Regex.Replace(line.Split('#')[0].TrimEnd(), @":508(\d)", port =>
                 $":{_first.HttpPort + port.Groups[1].Value[0] - '0'}"
             );
-            command = Regex
-                .Replace(command, "(?<=cluster (start|stop))$| cluster(?=/)| orleans\\b", $" {Folder}")
-                .Replace("dotnet run --project client --", Pbft, StringComparison.Ordinal)
-                // The programs were already built together with these tests.
-                .Replace("dotnet run", "dotnet run --no-build", StringComparison.Ordinal);
+            command = Regex.Replace(command, "(?<=cluster (start|stop))$| cluster(?=/)| orleans\\b", $" {Folder}");
+            command = Regex.Replace(command, "^pbft", _ => Pbft);
             outputs.Add(await RunAsync(outputs is [] ? $"{command} {Ports} -- {StandardSilo}" : command));
         }
 

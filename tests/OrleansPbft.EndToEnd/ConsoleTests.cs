@@ -101,7 +101,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_benchmark_leaves_equal_states_and_says_so()
+    public async Task A_benchmark_reports_that_the_replicas_end_in_equal_states()
     {
         var run = await RunAsync(
             "bench",
@@ -147,7 +147,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Redirected_input_and_output_are_utf8_whatever_the_locale_says()
+    public async Task Redirected_input_and_output_are_utf8_in_any_locale()
     {
         await using var console = ProgramProcess.Start(
             "Client",

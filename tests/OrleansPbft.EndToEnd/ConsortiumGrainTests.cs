@@ -172,7 +172,7 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_deadline_passes_over_bidders_who_stay_silent_or_cannot_pay()
+    public async Task At_the_deadline_an_auction_skips_bidders_who_do_not_reveal_or_cannot_pay()
     {
         await OpenAsync((_ada, 90), (_eve, 50), (_bob, 30));
         await _sam.Sale.Close(60);

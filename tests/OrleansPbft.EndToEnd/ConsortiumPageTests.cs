@@ -19,7 +19,7 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
     private ILocator Balance => _page.Locator("#balance");
 
     [Fact]
-    public async Task Users_trade_with_their_own_keys_and_believe_no_lie_of_the_web_server()
+    public async Task Users_trade_with_their_own_keys_and_detect_a_lying_web_server()
     {
         await using var sample = StartSample(Federation.FreePorts().HttpPort);
         var address = new Uri((await sample.LineAsync("The market is at")).Split(' ')[^1]);

@@ -54,7 +54,7 @@ public sealed class CredentialTests
 
     /// <summary>The stranger claims to be replica 2 of the right cluster, but can not prove it.</summary>
     [Fact]
-    public async Task A_stranger_who_calls_himself_a_replica_is_refused()
+    public async Task A_stranger_that_claims_to_be_a_replica_is_refused()
     {
         await using var federation = await Federation.StartAsync(without: [1, 2, 3]);
         using var stranger = KeyPair.Create();

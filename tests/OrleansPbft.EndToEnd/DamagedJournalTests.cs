@@ -29,7 +29,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     {
         using var journal = fixture.Copy();
         var record = (await journal.RecordsAsync()).First(static record => record.Kind == "PrePrepared");
-        journal.Change(record.File, record.Offset + (record.Bytes / 2), static one => (byte)(one ^ 0x10));
+        journal.Change(record.File, record.Offset + (record.Bytes / 2), static value => (byte)(value ^ 0x10));
 
         await ExpectRefusalAsync(journal, $"{record.File} at byte {record.Offset}:");
         await ExpectVerifiedAsync(journal, 1, $"{record.File} at byte {record.Offset}:");
@@ -97,7 +97,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
     /// affected.
     /// </summary>
     [Fact]
-    public async Task A_second_process_on_one_journal_is_refused_and_told_who_has_it()
+    public async Task A_second_process_on_one_journal_is_refused_with_the_holder_of_the_lock()
     {
         using var journal = fixture.Copy();
         await using var first = Begin(journal);

@@ -9,7 +9,7 @@ public sealed class DemoTests(FaultySiloFixture fixture) : IClassFixture<FaultyS
     private SiloProcess Silo => fixture.Silo;
 
     [Fact]
-    public async Task A_new_leader_takes_over_and_everything_is_as_expected()
+    public async Task The_new_leader_demo_succeeds_and_leaves_no_fault()
     {
         await using var console = Start("demo", "new-leader");
         await console.TypeAsync(default);

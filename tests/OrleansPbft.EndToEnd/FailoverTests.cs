@@ -22,7 +22,11 @@ public sealed class FailoverTests
     [InlineData(true, ProgramProcess.Kill, "PrimaryGone", Traits = ["Category", "Nightly"])]
     [InlineData(false, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
     [InlineData(true, ProgramProcess.Stop, "PrimarySilent", Traits = ["Category", "Nightly"])]
-    public async Task The_others_go_on_and_say_why(bool isOneOrleansCluster, int signal, string cause)
+    public async Task A_stopped_primary_is_replaced_and_the_backups_report_the_cause(
+        bool isOneOrleansCluster,
+        int signal,
+        string cause
+    )
     {
         string[] settings = signal == ProgramProcess.Stop ? Patient : [.. Patient, $"--Pbft:SilenceTimeout={Never}"];
         await using var silos = await Federation.CreateAsync(

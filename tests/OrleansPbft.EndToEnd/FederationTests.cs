@@ -17,7 +17,7 @@ public sealed class FederationTests
     /// Any f silos may be down. A silo that comes back executes what it missed, and then the next one may fail.
     /// </summary>
     [Fact]
-    public async Task One_silo_after_another_may_be_killed_and_started_again()
+    public async Task A_federation_survives_killing_and_restarting_each_silo_in_turn()
     {
         await using var federation = await Federation.StartAsync(without: 3);
 

@@ -30,7 +30,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
     public void Dispose() => Directory.Delete(_data, recursive: true);
 
     [Theory, MemberData(nameof(Releases))]
-    public async Task A_killed_cluster_has_its_saved_state_and_the_calls_after_it(string release)
+    public async Task A_killed_cluster_recovers_its_saved_state_and_the_later_calls(string release)
     {
         var path = Path.Combine(release, "local.tar.gz");
         if (release == Repository.Freezing)
@@ -42,7 +42,9 @@ public sealed class FrozenLocalClusterTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Candidates))]
-    public async Task A_directory_of_a_candidate_is_refused_by_name_and_stays_untouched(string candidate)
+    public async Task The_directory_of_a_release_candidate_is_refused_with_its_version_and_stays_untouched(
+        string candidate
+    )
     {
         FrozenFiles.Unpack(Path.Combine(candidate, "local.tar.gz"), _data);
         WriteKeys();

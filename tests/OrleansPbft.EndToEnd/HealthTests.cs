@@ -60,7 +60,7 @@ public sealed class HealthTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_whose_shutdown_hangs_ends_all_the_same()
+    public async Task A_silo_exits_even_if_its_shutdown_hangs()
     {
         Requires.Unix("signals");
         var program = await SiloBuild.BuildAsync(_builds, "stubborn", Stubborn, "1.0.0");
@@ -90,9 +90,9 @@ public sealed class HealthTests : IDisposable
                 .Parse(doctor.Output)
                 .GetProperty("findings")
                 .EnumerateArray()
-                .Any(one =>
-                    one.GetProperty("code").GetString() == code
-                    && one.GetProperty("cause").GetString()!.Contains(cause, StringComparison.Ordinal)
+                .Any(finding =>
+                    finding.GetProperty("code").GetString() == code
+                    && finding.GetProperty("cause").GetString()!.Contains(cause, StringComparison.Ordinal)
                 );
             return doctor.ExitCode == exitCode && isFound ? null : doctor.Output;
         });

@@ -62,7 +62,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    public async Task A_write_can_depend_on_the_version_and_a_conflict_tells_the_current_one()
+    public async Task A_write_can_depend_on_the_version_and_a_conflict_returns_the_current_version()
     {
         var (created, first) = await Silo.SendAsync(
             HttpMethod.Put,
@@ -104,7 +104,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Increments_of_many_callers_at_once_are_each_counted_once()
+    public async Task Concurrent_increments_are_each_counted_once()
     {
         const int Callers = 64;
 
@@ -221,7 +221,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    public async Task A_key_of_1024_bytes_is_taken_and_one_of_1025_is_not()
+    public async Task A_key_may_have_at_most_1024_bytes()
     {
         Assert.Equal(
             200,
@@ -299,7 +299,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    public async Task A_silo_without_grains_says_so_to_a_caller_of_one()
+    public async Task A_grain_call_to_a_silo_without_grains_is_refused_with_the_reason()
     {
         var (status, problem) = await Silo.SendAsync(
             HttpMethod.Post,

@@ -11,7 +11,7 @@ public sealed class ImportTests
     private const int Grains = 1_000_000;
 
     [Fact]
-    public async Task A_million_grains_found_a_cluster_with_bounded_memory_and_a_bad_line_founds_nothing()
+    public async Task A_million_grains_are_imported_with_bounded_memory_and_a_bad_line_creates_no_cluster()
     {
         await using var scratch = await Federation.CreateAsync(); // provides only a folder and a client key
         var (few, all, (port, httpPort)) = (
@@ -100,7 +100,9 @@ public sealed class ImportTests
                     "--client",
                     scratch.PathOf("client"),
                     "--json",
-                    .. founders.SelectMany(static one => new[] { "--member", Path.Combine(one, ConfigFolder.Member) }),
+                    .. founders.SelectMany(static founder =>
+                        new[] { "--member", Path.Combine(founder, ConfigFolder.Member) }
+                    ),
                     "--",
                     "dotnet",
                     ProgramProcess.PathOf("Register"),

@@ -11,7 +11,7 @@ namespace OrleansPbft.EndToEnd;
 public sealed class LedgerTests
 {
     [Fact]
-    public async Task Receipts_and_an_audit_outlast_a_crash_a_state_transfer_and_all_founders()
+    public async Task Receipts_and_an_audit_survive_a_crash_a_state_transfer_and_the_replacement_of_all_founders()
     {
         await using var cluster = await Federation.CreateAsync(
             [.. Federation.SmallWindow, "--service", "Grains", "--option", "LedgerMiB=16"],

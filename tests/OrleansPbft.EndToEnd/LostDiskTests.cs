@@ -18,7 +18,7 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         LoseDisksAsync(isOneOrleansCluster: true);
 
     [Fact]
-    public async Task A_volume_that_was_not_mounted_costs_nothing()
+    public async Task A_journal_on_a_volume_that_was_not_mounted_stays_usable()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
         await federation.StartAllAsync(without: 3); // so there is no quorum without replica 2

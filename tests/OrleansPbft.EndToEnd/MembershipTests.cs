@@ -20,7 +20,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_member_is_replaced_under_load_and_one_that_was_down_follows_by_itself()
+    public async Task A_member_is_replaced_under_load_and_a_silo_that_was_down_catches_up_by_itself()
     {
         // The console and members 1, 2 and 4 use the sockets and TLS settings of Windows and macOS. While members 0 and
         // 3 are down, those three are the whole federation.
@@ -96,7 +96,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task An_address_that_nobody_can_dial_costs_only_its_member()
+    public async Task An_unreachable_address_affects_only_its_member()
     {
         await using var federation = await Federation.CreateAsync(settings: Federation.Quick);
         await federation.StartAllAsync();
@@ -161,7 +161,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Category", "Nightly")]
-    public async Task Nothing_of_the_founding_is_left_and_no_call_fails(bool isOneOrleansCluster)
+    public async Task No_call_fails_while_the_founding_members_keys_and_code_are_replaced(bool isOneOrleansCluster)
     {
         Requires.Unix("signals");
         var first = await SiloBuild.BuildAsync(_builds, "first", TransferLoad.FirstVersion, "1.0.0");
@@ -224,7 +224,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             StringComparison.Ordinal
         );
         await load.EndAsync();
-        Assert.DoesNotContain(history.Operations, static one => one.Outcome != Outcome.Ok);
+        Assert.DoesNotContain(history.Operations, static operation => operation.Outcome != Outcome.Ok);
         Assert.Empty(TransferLoad.Check(history.Operations));
         await cluster.SettledAsync();
         output.WriteLine($"{load.Writes} payments, {(await cluster.StatusAsync()).Epoch} epochs");
@@ -265,7 +265,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         [
             .. ClusterFile
                 .Load(cluster.PathOf($"replica-{member}", ConfigFolder.Cluster))
-                .Current.Members.SelectMany(static one => one.Keys),
+                .Current.Members.SelectMany(static listed => listed.Keys),
         ];
 
     private static async Task<TimeSpan> FreezePrimaryAsync(Federation cluster, TransferLoad load)

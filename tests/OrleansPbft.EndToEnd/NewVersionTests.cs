@@ -16,7 +16,7 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
     public void Dispose() => _data.Delete(recursive: true);
 
     [Fact]
-    public async Task A_killed_local_cluster_takes_new_code_that_loses_nothing()
+    public async Task A_killed_local_cluster_accepts_new_code_only_if_it_can_read_the_state()
     {
         await using (var killed = await StartAsync(builds.First))
             Assert.Equal(100, await PutAsync(killed, 100));

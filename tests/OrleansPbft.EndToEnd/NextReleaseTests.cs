@@ -119,7 +119,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _source.Delete(recursive: true);
 
     [Fact]
-    public void The_changes_of_the_next_release_still_apply() => PatchedSource.AssertApplies(Changes);
+    public void The_patch_for_the_next_release_still_applies_to_the_source() => PatchedSource.AssertApplies(Changes);
 
     [Fact]
     [Trait("Category", "Nightly")]
@@ -197,8 +197,8 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
                 await federation.StartAsync(member);
                 await federation.CaughtUpAsync(member);
                 await GoesOnAsync($"the start of silo {member}");
-                Assert.All((await federation.StatusAsync()).Replicas, static one =>
-                    Assert.DoesNotContain(one.Rejected.Keys, static reason =>
+                Assert.All((await federation.StatusAsync()).Replicas, static replica =>
+                    Assert.DoesNotContain(replica.Rejected.Keys, static reason =>
                         reason is nameof(RejectReason.Malformed) or nameof(RejectReason.TooLarge)
                     )
                 );
@@ -226,7 +226,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         {
             var segment = Directory
                 .GetFiles(NewestJournal())
-                .Where(static one => FileNames.IsSegment(Path.GetFileName(one), out _))
+                .Where(static path => FileNames.IsSegment(Path.GetFileName(path), out _))
                 .Max()!;
             using var file = new FileStream(
                 segment,
@@ -244,7 +244,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
                 .. Directory
                     .GetFiles(federation.JournalOf(1), "*", SearchOption.AllDirectories)
                     .Order()
-                    .Select(static one => $"{one} {Digest.Of(File.ReadAllBytes(one))}"),
+                    .Select(static path => $"{path} {Digest.Of(File.ReadAllBytes(path))}"),
             ];
     }
 

@@ -69,7 +69,7 @@ public sealed class OrleansClusterTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Any_silo_shows_what_all_replicas_did_and_says_when_one_is_gone()
+    public async Task Any_silo_shows_the_activity_of_all_replicas_and_reports_a_missing_replica()
     {
         await using var silos = await Federation.CreateAsync(
             settings: [.. Federation.Quick, "--Pbft:FaultInjection:Enabled=true"],
@@ -89,7 +89,9 @@ public sealed class OrleansClusterTests
             );
             return
                 trace.Hosted is [0, 1, 2, 3]
-                && trace.Messages.Any(static one => one is { From: 1, To: 3, SentUs: not null, ArrivedUs: not null })
+                && trace.Messages.Any(static message =>
+                    message is { From: 1, To: 3, SentUs: not null, ArrivedUs: not null }
+                )
                 ? null
                 : $"silo 2 has the accounts of replicas {string.Join(", ", trace.Hosted)}, and no message from 1 to 3";
         });
@@ -125,7 +127,7 @@ public sealed class OrleansClusterTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Only_replicas_get_in_at_the_port_of_a_silo()
+    public async Task The_silo_port_accepts_only_replicas()
     {
         await using var silos = await Federation.CreateAsync(isOneOrleansCluster: true);
         await silos.StartAsync(0);

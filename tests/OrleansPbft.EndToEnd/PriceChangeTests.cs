@@ -63,7 +63,7 @@ public sealed class PriceChangeTests : IDisposable
     public void Dispose() => _builds.Delete(recursive: true);
 
     [Fact]
-    public void The_lower_prices_still_apply() => PatchedSource.AssertApplies(LowerPrices);
+    public void The_patch_with_lower_prices_still_applies_to_the_source() => PatchedSource.AssertApplies(LowerPrices);
 
     [Fact]
     [Trait("Category", "Nightly")]

@@ -13,7 +13,7 @@ public sealed class ProcessTests(SharedSilos silos)
     [Theory]
     [InlineData(ProgramProcess.Terminate, Traits = ["Category", "Nightly"])]
     [InlineData(ProgramProcess.Interrupt)]
-    public async Task A_silo_says_what_it_serves_and_stops_when_it_is_asked_to(int signal)
+    public async Task A_silo_prints_its_endpoints_and_stops_on_request(int signal)
     {
         await using var silo = await SiloProcess.StartAsync();
         var (_, status) = await silo.SendAsync(HttpMethod.Get, "/v1/status");
@@ -63,7 +63,7 @@ public sealed class ProcessTests(SharedSilos silos)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_silo_with_clients_connected_stops_too()
+    public async Task A_silo_stops_although_clients_are_connected()
     {
         await using var silo = await SiloProcess.StartAsync();
         using var key = KeyPair.Create();
@@ -269,7 +269,7 @@ public sealed class ProcessTests(SharedSilos silos)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_silo_whose_log_and_spans_nobody_reads_serves_and_stops()
+    public async Task A_silo_serves_and_stops_even_if_its_output_is_not_read()
     {
         await using var silo = await SiloProcess.StartAsync(
             [

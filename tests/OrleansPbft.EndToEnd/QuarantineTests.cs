@@ -15,7 +15,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
 
         return PbftHost.Run(args);
 
-        public interface IPurse : IReplicatedGrain, IGrainWithStringKey
+        public interface IFaultyGrain : IReplicatedGrain, IGrainWithStringKey
         {
             Task<int> Add();
             Task Hang();
@@ -23,11 +23,11 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
             [Orleans.Concurrency.ReadOnly] Task Crash();
         }
 
-        public sealed class Purse : ReplicatedGrain, IPurse
+        public sealed class FaultyGrain : ReplicatedGrain, IFaultyGrain
         {
-            private int _coins;
+            private int _count;
 
-            public Task<int> Add() => Task.FromResult(++_coins);
+            public Task<int> Add() => Task.FromResult(++_count);
 
             [Trusted]
             public Task<int> AddAndKill(int process)
@@ -69,7 +69,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
     public void Dispose() => _builds.Delete(recursive: true);
 
     [Fact]
-    public async Task The_cluster_goes_on_and_is_repaired_while_calls_that_hang_or_end_the_process_keep_coming()
+    public async Task The_cluster_keeps_working_and_can_be_upgraded_while_calls_keep_hanging_or_crashing()
     {
         var faulty = await SiloBuild.BuildAsync(_builds, "faulty", $"#define FAULTY\n{Source}", "1.0.0");
         var repaired = await SiloBuild.BuildAsync(_builds, "repaired", Source, "1.0.1");
@@ -92,9 +92,9 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
         await CrashAsync("b", "any grain");
         Assert.False(await SucceedsAsync("c", "Crash", isRead: true));
         Assert.False(await SucceedsAsync("a", "Hang"));
-        await Task.WhenAll(Members.Select(member => cluster[member].SaidAsync("A call of Purse.Hang hangs")));
+        await Task.WhenAll(Members.Select(member => cluster[member].SaidAsync("A call of FaultyGrain.Hang hangs")));
         Assert.Equal(2, await AddAsync());
-        await AssertOperatorSeesAndEndsAsync(cluster, "Purse.Hang");
+        await AssertOperatorSeesAndEndsAsync(cluster, "FaultyGrain.Hang");
 
         var attack = CallUntilRepairedAsync();
         foreach (var member in Members)
@@ -111,7 +111,13 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
         await SuperviseAsync(cluster, cluster.SettledAsync());
 
         async Task<JsonElement> CallAsync(string key, string method, bool isRead = false) =>
-            (await grains.AskAsync(new("Purse", key, method, []), isRead, TestContext.Current.CancellationToken)).Value;
+            (
+                await grains.AskAsync(
+                    new("FaultyGrain", key, method, []),
+                    isRead,
+                    TestContext.Current.CancellationToken
+                )
+            ).Value;
 
         async Task<int> AddAsync() => (await CallAsync("a", "Add")).GetInt32();
 
@@ -138,7 +144,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
                         Assert.False(await SucceedsAsync(key, "Crash"));
                         var doctor = await Federation.RunAsync("doctor", "--config", cluster.PathOf("replica-0"));
                         return doctor.Output.Contains(
-                            $"0, 1, 2, 3 have Purse.Crash of {grains}",
+                            $"0, 1, 2, 3 have FaultyGrain.Crash of {grains}",
                             StringComparison.Ordinal
                         )
                             ? null
@@ -189,7 +195,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
             var victim = ((await cluster.StatusAsync()).Primary + (isPrimary ? 0 : 1)) % Members.Length;
             while (!cluster[victim].HasExited)
             {
-                var call = await cluster.AskAsync("call", "Purse", "a", "AddAndKill", $"{cluster[victim].Id}");
+                var call = await cluster.AskAsync("call", "FaultyGrain", "a", "AddAndKill", $"{cluster[victim].Id}");
                 Assert.StartsWith($"{++coins}\n", call.Output, StringComparison.Ordinal);
             }
 
@@ -206,7 +212,7 @@ public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable
     {
         var forStranger = (await cluster.StatusAsync()).Replicas[3].Health!.Quarantines;
         Assert.NotEmpty(forStranger);
-        Assert.DoesNotContain("Purse", string.Concat(forStranger), StringComparison.Ordinal);
+        Assert.DoesNotContain("FaultyGrain", string.Concat(forStranger), StringComparison.Ordinal);
         string[] asMember = ["--config", cluster.PathOf("replica-3")];
         foreach (var command in (string[])["status", "doctor"])
             Assert.Matches(

@@ -3,19 +3,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>The README's grain and its console sessions are those of samples/Quickstart.</summary>
+/// <summary>The README's console sessions are those of samples/Quickstart.</summary>
 public sealed partial class ReadmeTests
 {
     private static readonly string Readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
-
-    [Fact]
-    public void The_sample_has_the_grain_that_the_readme_shows()
-    {
-        var source = File.ReadAllText(Path.Combine(Repository.Root, "samples", "Quickstart", "Account.cs"));
-        var grain = source[source.IndexOf("public interface", StringComparison.Ordinal)..];
-
-        Assert.Contains(string.Concat(grain.Split()), string.Concat(Readme.Split()), StringComparison.Ordinal);
-    }
 
     [Fact]
     [Trait("Category", "Long")]

@@ -10,7 +10,7 @@ namespace OrleansPbft.EndToEnd;
 public sealed class RecoveryTests
 {
     [Fact]
-    public async Task A_backup_and_one_journal_found_a_new_cluster_with_all_grains()
+    public async Task A_new_cluster_recovers_all_grains_from_a_backup_and_one_journal()
     {
         await using var old = await Federation.CreateAsync(["--service", "Grains"], program: "Register");
         await old.StartAllAsync();

@@ -14,7 +14,7 @@ public sealed class ReplicatedGrainTests
     [InlineData(false)]
     [InlineData(true)]
     [Trait("Category", "Nightly")]
-    public async Task A_register_of_four_companies_survives_any_of_them(bool isOneOrleansCluster)
+    public async Task The_register_sample_survives_the_loss_of_a_member(bool isOneOrleansCluster)
     {
         await using var register = await Federation.CreateAsync(
             ["--service", "Grains"],
@@ -125,7 +125,7 @@ public sealed class ReplicatedGrainTests
         var sent = await SseParser.Create(stream).EnumerateAsync(Cancelled).Take(2).ToListAsync(Cancelled);
         Assert.Equal(
             ["Nut", "Washer"],
-            sent.Select(static one => JsonElement.Parse(one.Data).GetProperty("key").GetString())
+            sent.Select(static item => JsonElement.Parse(item.Data).GetProperty("key").GetString())
         );
 
         async Task<string> IssueAsync(string part)

@@ -21,7 +21,7 @@ public sealed class SampleTests
         await bank.LineAsync("The invented money is gone, and mallory has 0.");
         await bank.SaidAsync("[2080]", "Branch/london.Open");
 
-        var shown = File.ReadLines(Path.Combine(Repository.Root, "README.md"))
+        var shown = File.ReadLines(Path.Combine(Repository.Root, "docs", "guides", "determinism.md"))
             .SkipWhile(static line => line != "$ dotnet run --project samples/Bank")
             .Skip(1)
             .TakeWhile(static line => line != "```")

@@ -43,13 +43,13 @@ public sealed class StorageTests
         await load.GoesOnAsync();
         await federation.EndAsync(load);
         await values.VerifyAsync();
-        Assert.All((await federation.StatusAsync()).Replicas, static one =>
-            Assert.Equal(0, one.Health!.Storage!.Repairs)
+        Assert.All((await federation.StatusAsync()).Replicas, static replica =>
+            Assert.Equal(0, replica.Health!.Storage!.Repairs)
         );
     }
 
     [Fact]
-    public async Task A_transfer_shows_its_progress_and_goes_on_after_a_kill()
+    public async Task A_state_transfer_shows_its_progress_and_resumes_after_a_kill()
     {
         await using var federation = await Federation.CreateAsync(Federation.SmallWindow, SmallCache);
         await federation.StartAllAsync(without: 3);
@@ -76,7 +76,7 @@ public sealed class StorageTests
     }
 
     [Fact]
-    public async Task Rot_and_a_deleted_state_are_repaired_from_the_peers()
+    public async Task A_corrupted_state_and_a_deleted_state_are_repaired_from_the_peers()
     {
         await using var federation = await Federation.CreateAsync(Federation.SmallWindow, SmallCache);
         await federation.StartAllAsync();

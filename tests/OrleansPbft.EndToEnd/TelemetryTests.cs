@@ -331,8 +331,10 @@ public sealed class TelemetryTests
             foreach (var replica in AllReplicas)
             {
                 var exported = metrics
-                    .Where(one => one.Resource.GetValueOrDefault("pbft.replica") == replica && one.Description != "")
-                    .Select(static one => (one.Name, one.Unit));
+                    .Where(metric =>
+                        metric.Resource.GetValueOrDefault("pbft.replica") == replica && metric.Description != ""
+                    )
+                    .Select(static metric => (metric.Name, metric.Unit));
                 foreach (var (name, unit) in ofEach.Except(exported))
                     yield return $"{name} in {unit} of replica {replica}";
                 var said = logs.Where(log => log.Resource.GetValueOrDefault("pbft.replica") == replica);

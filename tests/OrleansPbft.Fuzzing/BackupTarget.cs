@@ -28,23 +28,23 @@ internal sealed class BackupTarget : ITarget
 
     public IEnumerable<byte[]> Seeds()
     {
-        var (one, state) = (Found(["a"]), StateOf(entries: 2));
+        var (single, state) = (Found(["a"]), StateOf(entries: 2));
         var listed = Found(["a"], isListed: true);
         var changes = Changes(
             (Setting.RoleAuthority, $"{Key("a/client").ClientId}"),
             (Setting.AddressOf("a"), "[2001:db8::1]:7000"),
-            (Setting.RecoveredFrom, $"{one.Id}"),
+            (Setting.RecoveredFrom, $"{single.Id}"),
             (Setting.RecoveredSequence, "128"),
             (Setting.RecoveredState, state.Digest.ToHex())
         );
         return
         [
-            Seed(one, state),
+            Seed(single, state),
             Seed(Found(), state),
             Seed(listed.Then(changes), listed.FinalState(changes), signers: []),
             Seed(file: null, state),
             Seed(file: null, StateOf(entries: 12)),
-            Join(BackupFile.Encode(one, one.Current.Certify(state.Sequence, state.Header), state.ReadAll())),
+            Join(BackupFile.Encode(single, single.Current.Certify(state.Sequence, state.Header), state.ReadAll())),
         ];
     }
 
@@ -113,7 +113,7 @@ internal sealed class BackupTarget : ITarget
                 continue;
             chunks.Add(new(ChunkId.Range(position), rows));
             var hash = new LtHash();
-            Row.DecodeAll(rows)?.ForEach(one => hash.Add(row.KeySpan[0], one.Encoded));
+            Row.DecodeAll(rows)?.ForEach(stored => hash.Add(row.KeySpan[0], stored.Encoded));
             if (Repair.IsWanted(index.AsSpan((end - Digest.Bytes)..end)))
                 hash.Checksum.CopyTo(index.AsSpan(end - Digest.Bytes));
         }
@@ -136,8 +136,8 @@ internal sealed class BackupTarget : ITarget
         {
             var epoch = new ClusterConfiguration(head.Cluster.Founding);
             head = head with { Cluster = head.Cluster with { Id = $"{epoch.Membership.Id}" } };
-            Sign(head.Cluster.Signatures, epoch, one => SigningInput.Founding(epoch).Sign(PairOf(one.AdminKey)));
-            foreach (var end in head.Cluster.Epochs.TakeWhile(static one => one is not null))
+            Sign(head.Cluster.Signatures, epoch, member => SigningInput.Founding(epoch).Sign(PairOf(member.AdminKey)));
+            foreach (var end in head.Cluster.Epochs.TakeWhile(static certificate => certificate is not null))
             {
                 Certify(end.State, epoch); // in case the changes are malformed
                 var next = epoch.Next(end.Changes);
@@ -165,10 +165,10 @@ internal sealed class BackupTarget : ITarget
     }
 
     private static void Certify(CertifiedState state, ClusterConfiguration epoch) =>
-        Sign(state.Signatures, epoch, one =>
+        Sign(state.Signatures, epoch, member =>
             SigningInput
-                .Checkpoint(epoch.Membership.Id, epoch.ReplicaOf(one.Name)!.Value, state.Read().Id)
-                .Sign(PairOf(one.VotingKey))
+                .Checkpoint(epoch.Membership.Id, epoch.ReplicaOf(member.Name)!.Value, state.Read().Id)
+                .Sign(PairOf(member.VotingKey))
         );
 
     private static void Sign(Dictionary<string, byte[]> all, ClusterConfiguration epoch, Func<Member, byte[]> sign)

@@ -26,8 +26,10 @@ internal sealed class JournalTarget : ITarget
     /// <summary>Makes small journals of what replicas record in view changes and a state transfer.</summary>
     public JournalTarget()
     {
-        var records = ClusterRuns.ThroughViewChanges().Records.SelectMany(static one => one).ToArray();
-        var samples = records.Where(static one => one.Subject is not StateSnapshot).GroupBy(static one => one.Kind);
+        var records = ClusterRuns.ThroughViewChanges().Records.SelectMany(static journal => journal).ToArray();
+        var samples = records
+            .Where(static record => record.Subject is not StateSnapshot)
+            .GroupBy(static record => record.Kind);
         JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(3), default, default, null);
         foreach (var sample in samples)
             AddSeed([sample.First(), Make.Prepared(1), sample.Last()]);

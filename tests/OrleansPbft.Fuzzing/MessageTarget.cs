@@ -71,7 +71,7 @@ internal sealed class MessageTarget : ITarget
     private bool Decode(List<ReadOnlyMemory<byte>> envelopes)
     {
         // An announcement changes the receiver's keys, which the next input must not notice.
-        using var fresh = envelopes.Exists(static one => one.Span is [_, (byte)MessageKind.SessionKey, ..])
+        using var fresh = envelopes.Exists(static bytes => bytes.Span is [_, (byte)MessageKind.SessionKey, ..])
             ? SessionKeys.OfReplica(Membership.Id, Limits.Replicas, R0, Keys.Keys[0], time: _cluster.Time)
             : null;
         var sessions = fresh ?? _cluster.Replicas[0].Sessions;
@@ -113,10 +113,10 @@ internal sealed class MessageTarget : ITarget
         {
             if (LinkNotice.TryReadNotListed(ref reader, out _) || LinkNotice.TryReadTrace(ref reader, out _))
                 continue;
-            var reason = LinkFrame.TryRead(ref reader, Limits.Replicas, Limits.MaxEnvelopeBytes, out _, out var one);
+            var reason = LinkFrame.TryRead(ref reader, Limits.Replicas, Limits.MaxEnvelopeBytes, out _, out var frame);
             if (reason != RejectReason.None)
                 break;
-            envelopes.Add(one);
+            envelopes.Add(frame);
         }
 
         return envelopes;

@@ -105,8 +105,8 @@ internal sealed class ReceiptTarget : ITarget
         return
         [
             [(byte)Form.Text, .. Encoding.UTF8.GetBytes(ToText(Join(_parts)))],
-            .. parts.Select(static one => (byte[])[(byte)Form.Parts, .. one]),
-            .. commands.Select(static one => (byte[])[(byte)Form.Operation, .. one.Encode()]),
+            .. parts.Select(static joined => (byte[])[(byte)Form.Parts, .. joined]),
+            .. commands.Select(static command => (byte[])[(byte)Form.Operation, .. command.Encode()]),
         ];
     }
 
@@ -205,5 +205,6 @@ internal sealed class ReceiptTarget : ITarget
         return body;
     }
 
-    private static byte[] Join(byte[][] parts) => parts.Aggregate(static (all, one) => [.. all, .. Separator, .. one]);
+    private static byte[] Join(byte[][] parts) =>
+        parts.Aggregate(static (all, part) => [.. all, .. Separator, .. part]);
 }

@@ -149,7 +149,7 @@ public sealed partial class LayerTests
         );
 
         static bool IsExperimental(TypeDefinition type) =>
-            type.CustomAttributes.Any(static one => one.AttributeType.Name == "ExperimentalAttribute");
+            type.CustomAttributes.Any(static attribute => attribute.AttributeType.Name == "ExperimentalAttribute");
     }
 
     internal static ModuleDefinition Read(string project) =>
@@ -157,7 +157,7 @@ public sealed partial class LayerTests
 
     private static IEnumerable<string> ReferencesOf(ModuleDefinition module, string prefix) =>
         module
-            .AssemblyReferences.Select(static one => one.Name)
+            .AssemblyReferences.Select(static reference => reference.Name)
             .Where(name => name.StartsWith(prefix, StringComparison.Ordinal));
 
     /// <summary>Gets the folder of each top-level type in the source. A partial class counts as in its first folder.</summary>
@@ -186,13 +186,13 @@ public sealed partial class LayerTests
         IEnumerable<object?> mentions =
         [
             type.BaseType,
-            .. type.Interfaces.Select(static one => one.InterfaceType),
+            .. type.Interfaces.Select(static implemented => implemented.InterfaceType),
             .. type.Fields,
             .. type.Methods,
             .. type
-                .Methods.Where(static one => one.HasBody)
-                .SelectMany(static one => one.Body.Instructions)
-                .Select(static one => one.Operand),
+                .Methods.Where(static method => method.HasBody)
+                .SelectMany(static method => method.Body.Instructions)
+                .Select(static instruction => instruction.Operand),
         ];
         return mentions.SelectMany(TypesIn).Concat(type.NestedTypes.SelectMany(TypesUsedBy));
     }
@@ -208,7 +208,7 @@ public sealed partial class LayerTests
             [
                 .. TypesIn(method.DeclaringType),
                 .. TypesIn(method.ReturnType),
-                .. method.Parameters.SelectMany(static one => TypesIn(one.ParameterType)),
+                .. method.Parameters.SelectMany(static parameter => TypesIn(parameter.ParameterType)),
                 .. (method as GenericInstanceMethod)?.GenericArguments.SelectMany(TypesIn) ?? [],
             ],
             _ => [],

@@ -16,7 +16,7 @@ public sealed class LifecycleTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public Task Work_under_way_survives_each_kind_of_event() =>
+    public Task Pending_work_survives_each_kind_of_event() =>
         RunAsync(
             GivenSeed ?? 1,
             calls: 4,
@@ -31,7 +31,7 @@ public sealed class LifecycleTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public Task Work_under_way_survives_a_long_life()
+    public Task Pending_work_survives_a_long_series_of_events()
     {
         var all = Enum.GetValues<LifeEvent>();
         return RunAsync(GivenSeed ?? Random.Shared.Next(), calls: 40, [.. all, .. all.Except([LifeEvent.Upgrade])]);
@@ -43,7 +43,7 @@ public sealed class LifecycleTests(ITestOutputHelper output)
     [InlineData("a", true, true)]
     [InlineData("a b b", true, true)]
     [InlineData("a c", true, true)]
-    public void The_comparison_finds_losses_and_repetitions_and_a_wrong_order_where_one_is_promised(
+    public void The_comparison_finds_losses_duplicates_and_violations_of_a_promised_order(
         string received,
         bool isWrongForObserver,
         bool isWrongForReminder

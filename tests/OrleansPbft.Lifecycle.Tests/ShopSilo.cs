@@ -23,7 +23,7 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
 
     private bool _isPaused;
 
-    /// <summary>The epoch (the numbered configuration of the cluster) in which the replica works; otherwise null.</summary>
+    /// <summary>The epoch in which the replica works; otherwise null.</summary>
     public long? WorkingEpoch
     {
         get

@@ -45,7 +45,7 @@ public sealed class CallCostTests
     [InlineData(Features.Index, 3.3, 5.1, 0.03, 300, 12_200)]
     [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 16_500)]
     [InlineData(Features.All, 7.8, 9.3, 0.1, 960, 35_500)]
-    public void A_payment_with_features_keeps_its_budgets(
+    public void A_payment_with_features_stays_within_its_budgets(
         Features features,
         double rowsRead,
         double rowsWritten,
@@ -116,7 +116,7 @@ public sealed class CallCostTests
     [InlineData(Features.Events, 3)]
     [InlineData(Features.History, 1)]
     [InlineData(Features.Index, 17)]
-    public void The_rows_of_a_call_s_features_are_prefetched(Features features, int rowsOfAllCalls)
+    public void The_rows_that_the_features_of_a_call_need_are_prefetched(Features features, int rowsOfAllCalls)
     {
         var replica = new CostedReplica(hasLedger: false, AccountWith(features), typeof(CostedBranch));
         var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100);
@@ -173,11 +173,11 @@ public sealed class CallCostTests
         );
 
     [Fact]
-    public void An_edit_of_one_line_costs_what_it_did() =>
+    public void An_edit_of_one_line_stays_within_its_budget() =>
         Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Edit), 50), Write, rows: 1, allocated: 108_000);
 
     [Fact]
-    public void A_read_of_one_line_costs_what_it_did() =>
+    public void A_read_of_one_line_stays_within_its_budget() =>
         Require(ExecutedGrains.CallOf<CostedOrder>(nameof(ICostedOrder.Read), 50), Read, rows: 1, allocated: 66_000);
 
     [Fact]
@@ -191,7 +191,7 @@ public sealed class CallCostTests
         );
 
     [Fact]
-    public void A_call_that_sends_a_one_way_call_costs_what_it_did() =>
+    public void A_call_that_sends_a_one_way_call_stays_within_its_budget() =>
         Require(
             ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.PayLater), 100),
             operations =>

@@ -31,7 +31,7 @@ public sealed class CallIdTests
     private int StoredIds => _grains.Service.Values.Keys(IdempotencyStore.Prefix).Count();
 
     [Fact]
-    public void An_id_is_free_from_its_expiry_on_and_its_old_list_spares_the_new_row()
+    public void An_expired_id_can_be_reused_and_cleanup_keeps_its_new_result()
     {
         Assert.Equal("1", Draw("a"));
         _grains.Wait(Retention - TimeSpan.FromMicroseconds(1));
@@ -72,12 +72,14 @@ public sealed class CallIdTests
     [Fact]
     public void A_result_of_several_rows_is_repeated_counted_and_deleted()
     {
-        Assert.Equal(Draw("a", width: 200_000), Draw("a", width: 200_000));
-        Assert.InRange(_grains.Service.CallIds.Bytes, 200_000, 201_000);
+        const int ResultBytes = 200_000;
+        const int MaxOverheadBytes = 1000; // the keys of the rows, and the digest of the call
+        Assert.Equal(Draw("a", ResultBytes), Draw("a", ResultBytes));
+        Assert.InRange(_grains.Service.CallIds.Bytes, ResultBytes, ResultBytes + MaxOverheadBytes);
         _grains.Wait(2 * Retention);
         _grains.RunScheduled();
 
-        Assert.InRange(_grains.Service.State.Size, 0, 5000);
+        Assert.InRange(_grains.Service.State.Size, 0, ResultBytes / 40); // no row of the result is left
     }
 
     [Fact]
@@ -106,7 +108,7 @@ public sealed class CallIdTests
     }
 
     [Fact]
-    public void Only_a_stranger_has_a_limit_and_the_operator_is_warned()
+    public void Only_an_unnamed_and_unlisted_client_has_a_limit_for_ids_and_the_operator_is_warned()
     {
         var grains = new ExecutedGrains(typeof(TicketDispenser));
         var state = grains.Service.Values;
@@ -126,6 +128,8 @@ public sealed class CallIdTests
     [Fact]
     public void The_large_results_of_a_user_are_bounded_and_each_call_still_runs_once()
     {
+        const int MiB = 1 << 20;
+        const int MaxBytesOfUser = 16 * MiB;
         var grains = new ExecutedGrains(typeof(TicketDispenser));
         grains.Call(GrainCall.SetRoles($"{Client}", "web", []));
         grains.Call(GrainCall.AllowUsers($"{Client}", new("bank", [])));
@@ -135,7 +139,7 @@ public sealed class CallIdTests
         for (var call = 0; call < 200; call++)
             DrawAs("eve", $"{call}");
 
-        Assert.InRange(grains.Service.CallIds.Bytes, 15 << 20, 17 << 20);
+        Assert.InRange(grains.Service.CallIds.Bytes, MaxBytesOfUser - MiB, MaxBytesOfUser + MiB);
         Assert.Equal("2", DrawAs("eve", "0"));
         Assert.Contains("has executed", Assert.Throws<PbftResultDroppedException>(() => RepeatLast(100_000)).Message);
         Assert.Throws<PbftCallIdConflictException>(() => RepeatLast(width: 1));

@@ -16,7 +16,7 @@ public sealed class CallTests
     private IAccount Bob => _grains.GetGrain<IAccount>("bob");
 
     [Fact]
-    public async Task Each_grain_has_a_state()
+    public async Task Each_grain_has_its_own_state()
     {
         Assert.Equal(100, await Alice.Deposit(100));
         Assert.Equal(105, await Alice.Deposit(5));
@@ -25,7 +25,7 @@ public sealed class CallTests
     }
 
     [Fact]
-    public async Task A_call_and_all_calls_inside_it_succeed_or_fail_as_one()
+    public async Task A_call_and_its_nested_calls_succeed_or_fail_together()
     {
         await Alice.Deposit(100);
         await Alice.Transfer("bob", 30);
@@ -47,7 +47,7 @@ public sealed class CallTests
     }
 
     [Fact]
-    public async Task Records_lists_enums_decimals_and_missing_values_come_back_as_they_were()
+    public async Task Records_lists_enums_decimals_and_missing_values_round_trip()
     {
         var profile = new Profile("Ålice \"A\"", 12.50m, Colour.Green, ["x", "y"], new() { ["chess"] = 3 });
         Assert.Null(await Alice.Who());

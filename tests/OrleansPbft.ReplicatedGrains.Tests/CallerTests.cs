@@ -21,7 +21,7 @@ public sealed class CallerTests
 
     internal static readonly UserGrant Grant = new("bank", ["teller"]);
 
-    private readonly ReplicatedGrainTester _server = new(typeof(Witness), typeof(Confidant));
+    private readonly ReplicatedGrainTester _server = new(typeof(CallerEchoGrain), typeof(AllowedSubscriberGrain));
     private readonly IPbftClient _ada;
 
     public CallerTests()
@@ -33,9 +33,9 @@ public sealed class CallerTests
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private IWitness Own => _ada.GetGrain<IWitness>(AdaName);
+    private ICallerEchoGrain Own => _ada.GetGrain<ICallerEchoGrain>(AdaName);
 
-    private IWitness Other => _server.GetGrain<IWitness>("other");
+    private ICallerEchoGrain Other => _server.GetGrain<ICallerEchoGrain>("other");
 
     [Fact]
     public async Task A_client_calls_as_its_key_or_as_its_user()
@@ -47,7 +47,7 @@ public sealed class CallerTests
     [Fact]
     public async Task A_nested_call_has_the_caller_of_the_transaction_whoever_has_passed_the_reference()
     {
-        await _server.GetGrain<IWitness>(AdaName).Keep(Other);
+        await _server.GetGrain<ICallerEchoGrain>(AdaName).Keep(Other);
 
         Assert.Equal($"{AsAda} from {AdaName}", await Own.AskKept());
     }
@@ -58,7 +58,7 @@ public sealed class CallerTests
     [InlineData("grant", AsNobody)]
     [InlineData("domain", AsNobody)]
     [InlineData("server", AsNobody)]
-    public async Task A_one_way_call_has_what_is_left_of_the_rights_of_its_user(string revoked, string expected)
+    public async Task A_one_way_call_has_only_the_unrevoked_rights_of_its_user(string revoked, string expected)
     {
         await Own.Tell("other");
 
@@ -69,7 +69,7 @@ public sealed class CallerTests
     }
 
     [Fact]
-    public async Task A_one_way_call_has_what_is_left_of_the_roles_of_its_client()
+    public async Task A_one_way_call_has_only_the_unrevoked_roles_of_its_client()
     {
         await Other.Tell("other");
 
@@ -81,7 +81,7 @@ public sealed class CallerTests
     }
 
     [Fact]
-    public async Task A_method_that_continues_itself_ends_when_the_server_of_its_user_is_removed()
+    public async Task A_method_that_reschedules_itself_ends_when_the_server_of_its_user_is_removed()
     {
         await Own.Recur();
 
@@ -92,18 +92,18 @@ public sealed class CallerTests
             Assert.Throws<PbftOperationException>(_server.RunReminders).Message,
             StringComparison.Ordinal
         );
-        Assert.Equal([AsAda], await _server.GetGrain<IWitness>(AdaName).Seen());
+        Assert.Equal([AsAda], await _server.GetGrain<ICallerEchoGrain>(AdaName).Seen());
     }
 
     [Theory]
     [InlineData(true, AsServer)]
     [InlineData(false, AsNobody)]
-    public void A_one_way_call_has_no_caller_once_its_client_is_off_the_list(bool isListed, string expected)
+    public void A_one_way_call_has_no_caller_once_its_client_is_removed(bool isListed, string expected)
     {
         var list = new ClientRegister([(ExecutedGrains.Authority, "authority"), (_server.Client, "web")]);
-        var grains = new ExecutedGrains(typeof(Witness)) { Service = { ListedClients = list } };
+        var grains = new ExecutedGrains(typeof(CallerEchoGrain)) { Service = { ListedClients = list } };
         grains.Call(GrainCall.SetRoles($"{_server.Client}", "web", ["admin"]));
-        grains.Call(ExecutedGrains.CallOf<Witness>(nameof(IWitness.Tell), "a"), _server.Client);
+        grains.Call(ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Tell), "a"), _server.Client);
 
         if (!isListed)
             list.SetPermanent([(ExecutedGrains.Authority, "authority")]);
@@ -111,7 +111,7 @@ public sealed class CallerTests
 
         Assert.Equal(
             $"[\"{expected} from a\"]",
-            $"{grains.Call(ExecutedGrains.CallOf<Witness>(nameof(IWitness.Seen)))}"
+            $"{grains.Call(ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Seen)))}"
         );
     }
 
@@ -128,7 +128,7 @@ public sealed class CallerTests
     [Fact]
     public async Task An_item_of_a_stream_has_no_caller()
     {
-        await _ada.GetGrain<IWitness>("other").Follow(AdaName);
+        await _ada.GetGrain<ICallerEchoGrain>("other").Follow(AdaName);
         await Other.Refollow(AdaName); // the server itself may not read this stream
 
         await Own.Announce();
@@ -140,50 +140,53 @@ public sealed class CallerTests
     [Theory]
     [InlineData("eve", "nothing")]
     [InlineData("ada", "grant")]
-    public async Task A_grain_gets_an_error_for_an_item_that_the_maker_of_its_subscription_may_not_read(
+    public async Task A_grain_gets_an_error_for_an_item_that_the_creator_of_its_subscription_may_not_read(
         string user,
         string revoked
     )
     {
-        await ForUser(_server, user).GetGrain<IWitness>("other").Follow(AdaName);
-        await _ada.GetGrain<IWitness>("other").Refollow(AdaName);
+        await ForUser(_server, user).GetGrain<ICallerEchoGrain>("other").Follow(AdaName);
+        await _ada.GetGrain<ICallerEchoGrain>("other").Refollow(AdaName);
         await Own.Announce();
 
         await RevokeAsync(revoked);
 
         var refusal = Assert.Throws<PbftOperationException>(_server.RunReminders);
-        Assert.Contains("[AllowSubscribers(typeof(IWitness))]", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("[AllowSubscribers(typeof(ICallerEchoGrain))]", refusal.Message, StringComparison.Ordinal);
         Assert.Equal([$"error for {AsNobody}"], await Other.Seen());
     }
 
     [Fact]
-    public async Task A_grain_that_the_publisher_allows_gets_items_whoever_has_made_it_subscribe()
+    public async Task An_allowed_subscriber_gets_items_regardless_of_the_creator_of_its_subscription()
     {
-        var confidant = ForUser(_server, "eve").GetGrain<IConfidant>("c");
-        await confidant.Follow(AdaName);
+        var subscriber = ForUser(_server, "eve").GetGrain<IAllowedSubscriberGrain>("c");
+        await subscriber.Follow(AdaName);
 
         await Own.Announce();
         _server.RunReminders();
 
-        Assert.Equal(1, await confidant.Items());
+        Assert.Equal(1, await subscriber.Items());
     }
 
     [Fact]
     public async Task Clients_and_references_that_are_derived_from_a_users_client_keep_the_user()
     {
-        IWitness[] derived =
+        ICallerEchoGrain[] derived =
         [
-            _ada.For(GrainCall.Service).GetGrain<IWitness>("a"),
-            new StreamTests.CountedClient(_ada, new()).GetGrain<IWitness>("a"),
-            _ada.GetGrainFactory().GetGrain<IWitness>("a"),
+            _ada.For(GrainCall.Service).GetGrain<ICallerEchoGrain>("a"),
+            new StreamTests.CountedClient(_ada, new()).GetGrain<ICallerEchoGrain>("a"),
+            _ada.GetGrainFactory().GetGrain<ICallerEchoGrain>("a"),
             Own.WithCallId("id"),
-            Own.AsReference<IWitness>(),
+            Own.AsReference<ICallerEchoGrain>(),
             await Own.Keep(Other),
         ];
 
         foreach (var reference in derived)
             Assert.Equal(AsAda, await reference.Who());
-        var raw = await _ada.SubmitAsync([ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who)).Encode()], Cancelled);
+        var raw = await _ada.SubmitAsync(
+            [ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Who)).Encode()],
+            Cancelled
+        );
         Assert.Equal($"\"{AsAda}\"", $"{raw.Results[0]}");
     }
 
@@ -191,16 +194,21 @@ public sealed class CallerTests
     public async Task A_users_client_reads_as_the_user_and_so_do_the_references_in_events_and_items()
     {
         var inbox = new Inbox();
-        var subscription = await _ada.GetStreamProvider().GetStream<IWitness>("news", AdaName).SubscribeAsync(inbox);
+        var subscription = await _ada.GetStreamProvider()
+            .GetStream<ICallerEchoGrain>("news", AdaName)
+            .SubscribeAsync(inbox);
 
         await Own.Announce();
 
         Assert.Equal(AsAda, await inbox.WhoAsync());
-        var published = await _ada.WatchAsync<IWitness>(AdaName, cancellationToken: Cancelled).FirstAsync(Cancelled);
+        var published = await _ada.WatchAsync<ICallerEchoGrain>(AdaName, cancellationToken: Cancelled)
+            .FirstAsync(Cancelled);
         Assert.True(published.TryGet<Announced>(out var announced));
         Assert.Equal(AsAda, await announced.By.Who());
-        Assert.NotNull(await _ada.GetStateAsync<IWitness>(AdaName, Cancelled));
-        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _ada.GetStateAsync<IWitness>("web", Cancelled));
+        Assert.NotNull(await _ada.GetStateAsync<ICallerEchoGrain>(AdaName, Cancelled));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            _ada.GetStateAsync<ICallerEchoGrain>("web", Cancelled)
+        );
         await subscription.UnsubscribeAsync();
     }
 
@@ -210,7 +218,9 @@ public sealed class CallerTests
         foreach (var (client, expected) in new[] { (_server, AsServer), (_ada, AsAda) })
         {
             var inbox = new Inbox();
-            await client.GetGrain<IWitness>("a").Greet(client.GetGrainFactory().CreateObjectReference<IGreeted>(inbox));
+            await client
+                .GetGrain<ICallerEchoGrain>("a")
+                .Greet(client.GetGrainFactory().CreateObjectReference<IGreeted>(inbox));
             Assert.Equal(expected, await inbox.WhoAsync());
         }
 
@@ -223,7 +233,7 @@ public sealed class CallerTests
 
     [Fact]
     public Task A_users_client_cannot_call_for_another_user() =>
-        Assert.ThrowsAsync<UnauthorizedAccessException>(ForUser(_ada, "bob").GetGrain<IWitness>("a").Who);
+        Assert.ThrowsAsync<UnauthorizedAccessException>(ForUser(_ada, "bob").GetGrain<ICallerEchoGrain>("a").Who);
 
     internal static IPbftClient ForUser(IPbftClient server, string name) =>
         server.ForUser(UserTests.User(name, "teller", "admin"), Grant.Domain);
@@ -244,33 +254,33 @@ public sealed class CallerTests
         );
     }
 
-    private sealed class Inbox : IGreeted, IAsyncObserver<IWitness>
+    private sealed class Inbox : IGreeted, IAsyncObserver<ICallerEchoGrain>
     {
-        private readonly TaskCompletionSource<IWitness> _first = new(
+        private readonly TaskCompletionSource<ICallerEchoGrain> _first = new(
             TaskCreationOptions.RunContinuationsAsynchronously
         );
 
         public async Task<string> WhoAsync() => await (await _first.Task.WaitAsync(SafetyNet.Limit, Cancelled)).Who();
 
-        public Task OnGreeted(IWitness by) => Task.FromResult(_first.TrySetResult(by));
+        public Task OnGreeted(ICallerEchoGrain by) => Task.FromResult(_first.TrySetResult(by));
 
-        public Task OnNextAsync(IWitness item, StreamSequenceToken? token = null) => OnGreeted(item);
+        public Task OnNextAsync(ICallerEchoGrain item, StreamSequenceToken? token = null) => OnGreeted(item);
 
         public Task OnErrorAsync(Exception ex) => Task.FromResult(_first.TrySetException(ex));
     }
 
     public interface IGreeted : IGrainObserver
     {
-        Task OnGreeted(IWitness by);
+        Task OnGreeted(ICallerEchoGrain by);
     }
 
-    public interface IWitness : IReplicatedGrain, IGrainWithStringKey
+    public interface ICallerEchoGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<string> Who();
 
         Task<string[]> Seen();
 
-        Task<IWitness> Keep(IWitness other);
+        Task<ICallerEchoGrain> Keep(ICallerEchoGrain other);
 
         Task<string> AskKept();
 
@@ -294,7 +304,7 @@ public sealed class CallerTests
         Task Greet(IGreeted observer);
     }
 
-    public interface IConfidant : IReplicatedGrain, IGrainWithStringKey
+    public interface IAllowedSubscriberGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Follow(string key);
 
@@ -303,20 +313,24 @@ public sealed class CallerTests
 
     public sealed record Knock(int Times) : IOutboxRequest<int>;
 
-    public sealed record Announced(IWitness By);
+    public sealed record Announced(ICallerEchoGrain By);
 
     [KeepHistory]
     [AllowRead(GrainData.Events | GrainData.State | GrainData.History, OwnerOnly = true)]
-    [AllowSubscribers(typeof(IConfidant))]
-    public sealed class Witness : ReplicatedGrain, IWitness, IRemindable, IAsyncObserver<IWitness>
+    [AllowSubscribers(typeof(IAllowedSubscriberGrain))]
+    public sealed class CallerEchoGrain
+        : ReplicatedGrain,
+            ICallerEchoGrain,
+            IRemindable,
+            IAsyncObserver<ICallerEchoGrain>
     {
         private readonly List<string> _seen = [];
-        private IWitness? _kept;
+        private ICallerEchoGrain? _kept;
 
         [Indexed, AllowRead(GrainData.Keys, OwnerOnly = true)]
         public (string Owner, int Count) Notes => (Key, _seen.Count);
 
-        private IWitness Self => GrainFactory.GetGrain<IWitness>(Key);
+        private ICallerEchoGrain Self => GrainFactory.GetGrain<ICallerEchoGrain>(Key);
 
         public Task<string> Who()
         {
@@ -335,11 +349,11 @@ public sealed class CallerTests
 
         public Task<string[]> Seen() => Task.FromResult(_seen.ToArray());
 
-        public Task<IWitness> Keep(IWitness other) => Task.FromResult(_kept = other);
+        public Task<ICallerEchoGrain> Keep(ICallerEchoGrain other) => Task.FromResult(_kept = other);
 
         public Task<string> AskKept() => _kept!.Who();
 
-        public Task Tell(string other) => GrainFactory.GetGrain<IWitness>(other).Note();
+        public Task Tell(string other) => GrainFactory.GetGrain<ICallerEchoGrain>(other).Note();
 
         public async Task Note() => _seen.Add(await Who());
 
@@ -366,25 +380,25 @@ public sealed class CallerTests
 
         public Task ReceiveReminder(string reminderName, TickStatus status) => Note();
 
-        public Task OnNextAsync(IWitness item, StreamSequenceToken? token = null) => Note();
+        public Task OnNextAsync(ICallerEchoGrain item, StreamSequenceToken? token = null) => Note();
 
         public async Task OnErrorAsync(Exception ex) => _seen.Add($"error for {await Who()}");
 
         private Task OnAnswer(OutboxResult<int> result) => Note();
 
-        private IAsyncStream<IWitness> News(string key) =>
-            this.GetStreamProvider("any").GetStream<IWitness>("news", key);
+        private IAsyncStream<ICallerEchoGrain> News(string key) =>
+            this.GetStreamProvider("any").GetStream<ICallerEchoGrain>("news", key);
     }
 
-    public sealed class Confidant : ReplicatedGrain, IConfidant
+    public sealed class AllowedSubscriberGrain : ReplicatedGrain, IAllowedSubscriberGrain
     {
         private int _items;
 
         public Task Follow(string key) =>
-            this.GetStreamProvider("any").GetStream<IWitness>("news", key).SubscribeAsync(OnItem);
+            this.GetStreamProvider("any").GetStream<ICallerEchoGrain>("news", key).SubscribeAsync(OnItem);
 
         public Task<int> Items() => Task.FromResult(_items);
 
-        private Task<int> OnItem(IWitness item, StreamSequenceToken? token) => Task.FromResult(_items++);
+        private Task<int> OnItem(ICallerEchoGrain item, StreamSequenceToken? token) => Task.FromResult(_items++);
     }
 }

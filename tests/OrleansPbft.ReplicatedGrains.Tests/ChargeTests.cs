@@ -12,23 +12,29 @@ public sealed class ChargeTests
 
     private readonly ReplicatedGrainTester _grains = new(
         new ServiceCollection().AddSingleton<Table>().AddKeyedSingleton<Table>("other").BuildServiceProvider(),
-        typeof(Busy)
+        typeof(ChargedGrain)
     );
 
-    private IBusy Busy => _grains.GetGrain<IBusy>("a");
+    private IChargedGrain ChargedGrain => _grains.GetGrain<IChargedGrain>("a");
 
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task A_call_can_replace_a_thousand_reminders_but_not_many_more()
     {
-        await Busy.Set(1_000);
+        await ChargedGrain.Set(1_000);
 
-        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Set(1_200))).Message);
+        Assert.Matches(
+            Stopped,
+            (await Assert.ThrowsAsync<PbftOperationException>(() => ChargedGrain.Set(1_200))).Message
+        );
     }
 
     [Fact]
-    public async Task The_name_of_a_reminder_counts() =>
-        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Cancel(6))).Message);
+    public async Task A_call_is_charged_for_the_name_of_a_reminder() =>
+        Assert.Matches(
+            Stopped,
+            (await Assert.ThrowsAsync<PbftOperationException>(() => ChargedGrain.Cancel(6))).Message
+        );
 
     /// <summary>
     /// Only the first replica constructs the <c>Table</c> services. If their constructors counted, each would exceed
@@ -36,15 +42,18 @@ public sealed class ChargeTests
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Constructors_of_grains_count_but_not_those_of_their_services()
+    public async Task Constructors_of_grains_are_charged_but_constructors_of_services_are_not()
     {
-        await Busy.Visit(40);
+        await ChargedGrain.Visit(40);
 
-        Assert.Matches(Stopped, (await Assert.ThrowsAsync<PbftOperationException>(() => Busy.Visit(60))).Message);
+        Assert.Matches(
+            Stopped,
+            (await Assert.ThrowsAsync<PbftOperationException>(() => ChargedGrain.Visit(60))).Message
+        );
     }
 }
 
-public interface IBusy : IReplicatedGrain, IGrainWithStringKey
+public interface IChargedGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Set(int reminders);
 
@@ -67,9 +76,9 @@ public sealed class Table
 }
 
 [Trusted] // it asks the container for a service
-public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvider services)
+public sealed class ChargedGrain([FromKeyedServices("other")] Table other, IServiceProvider services)
     : ReplicatedGrain,
-        IBusy,
+        IChargedGrain,
         IRemindable
 {
     [Id(0)]
@@ -95,6 +104,6 @@ public sealed class Busy([FromKeyedServices("other")] Table other, IServiceProvi
     public async Task Visit(int grains)
     {
         for (var i = 0; i < grains; i++)
-            await GrainFactory.GetGrain<IBusy>($"{i}").Visit(0);
+            await GrainFactory.GetGrain<IChargedGrain>($"{i}").Visit(0);
     }
 }

@@ -10,7 +10,7 @@ public sealed class CodecPropertyTests
     private static readonly ValueReader Reader = new(References: null, IsExact: true);
 
     [Fact]
-    public void Scalars_have_the_spelling_of_System_Text_Json()
+    public void Scalars_are_written_as_System_Text_Json_writes_them()
     {
         var types = new GeneratedTypes(new(1));
         for (var run = 0; run < 5000; run++)
@@ -22,7 +22,7 @@ public sealed class CodecPropertyTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public void The_same_holds_for_many_more_types() => CheckSeeds(10, 150);
+    public void Values_of_many_more_generated_types_are_kept_and_damage_is_refused() => CheckSeeds(10, 150);
 
     private static void CheckSeeds(int first, int count) => Assert.All(Enumerable.Range(first, count), static seed =>
         {

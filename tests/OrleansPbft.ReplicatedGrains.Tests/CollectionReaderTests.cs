@@ -13,7 +13,7 @@ public sealed class CollectionReaderTests
 
     private static readonly string[] Names = ["", "al", "al\0", "alice", "am", "é"];
 
-    private readonly ReplicatedGrainTester _grains = new(typeof(CoinBox), typeof(Daybook));
+    private readonly ReplicatedGrainTester _grains = new(typeof(CoinBox), typeof(ReadableJournaledGrain));
 
     public CollectionReaderTests() => _grains.SignInAs(Owner);
 
@@ -56,7 +56,7 @@ public sealed class CollectionReaderTests
     }
 
     [Fact]
-    public async Task A_queue_is_read_from_either_end_and_has_nothing_that_was_removed()
+    public async Task A_queue_is_read_from_either_end_without_its_removed_entries()
     {
         await Own.Note(1, count: 40);
         await Own.ClearNotes();
@@ -106,9 +106,9 @@ public sealed class CollectionReaderTests
     }
 
     [Fact]
-    public async Task Entries_need_the_right_to_the_state_and_a_journal_also_that_to_events()
+    public async Task Reading_entries_needs_access_to_the_state_and_a_journal_also_needs_access_to_events()
     {
-        await _grains.GetGrain<IDaybook>("d").Write("dear");
+        await _grains.GetGrain<IReadableJournaledGrain>("d").Write("dear");
         _grains.SignInAs("stranger");
 
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => ReadAllAsync<string>("names"));
@@ -117,7 +117,7 @@ public sealed class CollectionReaderTests
         Assert.Equal([new("dear")], (await ReadJournalAsync()).Entries);
 
         Task<EntryPage<Written>> ReadJournalAsync() =>
-            _grains.ReadEntriesAsync<IDaybook, Written>("d", "$events", cancellationToken: Cancelled);
+            _grains.ReadEntriesAsync<IReadableJournaledGrain, Written>("d", "$events", cancellationToken: Cancelled);
     }
 
     [Theory]
@@ -126,7 +126,12 @@ public sealed class CollectionReaderTests
     [InlineData("names", "?", 1, "cursor is malformed")]
     [InlineData("names", null, 0, "1 to 1000 entries")]
     [InlineData("names", null, 1, "do not fit the type Int32")]
-    public async Task A_wrong_read_says_what_is_wrong(string collection, string? after, int limit, string expected)
+    public async Task An_invalid_read_is_refused_with_the_reason(
+        string collection,
+        string? after,
+        int limit,
+        string expected
+    )
     {
         await Own.Fill(Names);
 
@@ -138,7 +143,7 @@ public sealed class CollectionReaderTests
     }
 
     [Fact]
-    public async Task A_missing_key_has_the_default()
+    public async Task Looking_up_a_missing_key_returns_the_default()
     {
         await Own.Fill(["al"]);
 
@@ -189,7 +194,7 @@ public sealed class CollectionReaderTests
         Task<List<long?>> CentsOf(string holder);
     }
 
-    public interface IDaybook : IReplicatedGrain, IGrainWithStringKey
+    public interface IReadableJournaledGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Write(string text);
     }
@@ -198,7 +203,7 @@ public sealed class CollectionReaderTests
 
     public sealed record Written(string Text);
 
-    public sealed class DaybookState
+    public sealed class ReadableJournaledState
     {
         public int Length { get; private set; }
 
@@ -207,7 +212,9 @@ public sealed class CollectionReaderTests
 
     [AllowRead(GrainData.State)]
     [AllowRead(GrainData.Events, Roles = "auditor")]
-    public sealed class Daybook : ReplicatedJournaledGrain<DaybookState, Written>, IDaybook
+    public sealed class ReadableJournaledGrain
+        : ReplicatedJournaledGrain<ReadableJournaledState, Written>,
+            IReadableJournaledGrain
     {
         public Task Write(string text)
         {

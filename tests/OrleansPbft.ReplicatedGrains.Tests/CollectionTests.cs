@@ -10,11 +10,11 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>Data can grow: collections are stored by entry, and grains can be listed and deleted.</summary>
 public sealed class CollectionTests
 {
-    private readonly ReplicatedGrainTester _grains = new(typeof(Shelf));
+    private readonly ReplicatedGrainTester _grains = new(typeof(CollectionGrain));
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private IShelf Shelf => _grains.GetGrain<IShelf>("a");
+    private ICollectionGrain Grain => _grains.GetGrain<ICollectionGrain>("a");
 
     [Fact]
     [Trait("Category", "Long")]
@@ -25,7 +25,7 @@ public sealed class CollectionTests
         {
             var (key, at, fails) = (random.Next(-10, 10), random.Next(log.Count + 1), random.Next(5) == 0);
             var removes = at < log.Count && random.Next(3) == 0;
-            var failure = await Record.ExceptionAsync(() => Shelf.Change(key, at, removes, fails));
+            var failure = await Record.ExceptionAsync(() => Grain.Change(key, at, removes, fails));
             Assert.Equal(fails, failure is InvalidOperationException);
             if (!fails && removes)
             {
@@ -38,10 +38,12 @@ public sealed class CollectionTests
                 log.Insert(at, key);
             }
 
-            var (count, range, elements) = await Shelf.Look(-3, 5);
+            var (count, range, elements) = await Grain.Look(-3, 5);
             Assert.Equal(stock.Count, count);
             Assert.Equal(
-                stock.Where(static one => one.Key is >= -3 and < 5).Select(static one => (one.Key, one.Value)),
+                stock
+                    .Where(static entry => entry.Key is >= -3 and < 5)
+                    .Select(static entry => (entry.Key, entry.Value)),
                 range
             );
             Assert.Equal(log, elements);
@@ -49,7 +51,7 @@ public sealed class CollectionTests
     }
 
     [Fact]
-    public void The_spellings_of_keys_have_their_order()
+    public void Encoded_keys_sort_like_their_values()
     {
         object[][] sorted =
         [
@@ -66,11 +68,11 @@ public sealed class CollectionTests
     [Fact]
     public async Task A_read_cannot_change_an_entry_in_place()
     {
-        await Shelf.Fill(0, 1);
+        await Grain.Fill(0, 1);
 
         Assert.StartsWith(
-            "Shelf.Cheat is [ReadOnly], but changed",
-            (await Assert.ThrowsAsync<PbftOperationException>(Shelf.Cheat)).Message,
+            "CollectionGrain.WriteInRead is [ReadOnly], but changed",
+            (await Assert.ThrowsAsync<PbftOperationException>(Grain.WriteInRead)).Message,
             StringComparison.Ordinal
         );
     }
@@ -79,42 +81,45 @@ public sealed class CollectionTests
     public async Task Keys_come_in_pages_and_a_deleted_grain_is_gone()
     {
         foreach (var key in new[] { "c", "a", "b/x", "b" })
-            await _grains.GetGrain<IShelf>(key).Fill(0, 2);
-        await _grains.GetGrain<IShelf>("only read").Look(0, 1);
-        await _grains.GetGrain<IShelf>("c").Delete();
+            await _grains.GetGrain<ICollectionGrain>(key).Fill(0, 2);
+        await _grains.GetGrain<ICollectionGrain>("only read").Look(0, 1);
+        await _grains.GetGrain<ICollectionGrain>("c").Delete();
 
-        var first = await _grains.ListKeysAsync<IShelf>(limit: 2, cancellationToken: Cancelled);
-        var second = await _grains.ListKeysAsync<IShelf>(first.Next, limit: 2, Cancelled);
+        var first = await _grains.ListKeysAsync<ICollectionGrain>(limit: 2, cancellationToken: Cancelled);
+        var second = await _grains.ListKeysAsync<ICollectionGrain>(first.Next, limit: 2, Cancelled);
 
         Assert.Equal(["a", "b", "b/x"], first.Keys.Concat(second.Keys));
         Assert.Null(second.Next);
         Assert.Equal(
             (true, false),
-            (await _grains.ExistsAsync<IShelf>("a", Cancelled), await _grains.ExistsAsync<IShelf>("c", Cancelled))
+            (
+                await _grains.ExistsAsync<ICollectionGrain>("a", Cancelled),
+                await _grains.ExistsAsync<ICollectionGrain>("c", Cancelled)
+            )
         );
-        Assert.Equal(["a", "b", "b/x"], await Shelf.Neighbours());
+        Assert.Equal(["a", "b", "b/x"], await Grain.Neighbours());
     }
 
     [Fact]
     public void A_deleted_grain_takes_no_room()
     {
         var service = CreateService();
-        Apply(service, nameof(IShelf.Fill), 0, 10);
+        Apply(service, nameof(ICollectionGrain.Fill), 0, 10);
         Assert.Empty(
             StoredStateCheck.FindLosses(
-                new([typeof(Shelf)], new ServiceCollection().BuildServiceProvider()),
+                new([typeof(CollectionGrain)], new ServiceCollection().BuildServiceProvider()),
                 service.State
             )
         );
 
-        Apply(service, nameof(IShelf.Delete));
+        Apply(service, nameof(ICollectionGrain.Delete));
 
-        Assert.Equal("~schema/Shelf"u8, Assert.Single(service.State.Rows).KeySpan);
+        Assert.Equal("~schema/CollectionGrain"u8, Assert.Single(service.State.Rows).KeySpan);
     }
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public void To_change_one_of_many_entries_takes_as_many_steps_and_about_as_much_memory_as_one_of_few()
+    public void The_cost_of_changing_an_entry_does_not_depend_on_the_size_of_the_collection()
     {
         var (few, many) = (Measure(100), Measure(100_000));
 
@@ -134,7 +139,7 @@ public sealed class CollectionTests
 
             long Fill(int from, int count)
             {
-                var work = Apply(service, nameof(IShelf.Fill), from, count);
+                var work = Apply(service, nameof(ICollectionGrain.Fill), from, count);
                 state.ComputeDigest(); // it moves the changes into the buffer, as the end of a batch does
                 return work;
             }
@@ -142,21 +147,21 @@ public sealed class CollectionTests
     }
 
     private static ReplicatedGrainService CreateService() =>
-        new(new([typeof(Shelf)], new ServiceCollection().BuildServiceProvider()));
+        new(new([typeof(CollectionGrain)], new ServiceCollection().BuildServiceProvider()));
 
     private static long Apply(ReplicatedGrainService service, string method, params int[] args)
     {
         var call = new GrainCall(
-            nameof(Shelf),
+            nameof(CollectionGrain),
             "a",
             method,
-            [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]
+            [.. args.Select(static argument => JsonSerializer.SerializeToElement(argument))]
         );
         return service.Apply(call.Encode(), new(new(1), new(1), new(1), 0, 0)).Work;
     }
 }
 
-public interface IShelf : IReplicatedGrain, IGrainWithStringKey
+public interface ICollectionGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Fill(int from, int count);
 
@@ -168,7 +173,7 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
     Task<(int Count, List<(int, int)> Range, List<int> Log)> Look(int from, int limit);
 
     [ReadOnly]
-    Task Cheat();
+    Task WriteInRead();
 
     [ReadOnly]
     Task<IReadOnlyList<string>> Neighbours();
@@ -180,10 +185,10 @@ public sealed class Stock
 }
 
 [AllowRead(GrainData.Keys)]
-public sealed class Shelf(
+public sealed class CollectionGrain(
     [FromKeyedServices("stock")] IDurableDictionary<int, Stock> stock,
     [FromKeyedServices("log")] IDurableList<int> log
-) : ReplicatedGrain, IShelf, IRemindable
+) : ReplicatedGrain, ICollectionGrain, IRemindable
 {
     public Task Fill(int from, int count)
     {
@@ -220,14 +225,14 @@ public sealed class Shelf(
         Task.FromResult(
             (
                 stock.Count,
-                stock.Range(from, limit).Select(static one => (one.Key, one.Value.Pieces)).ToList(),
+                stock.Range(from, limit).Select(static entry => (entry.Key, entry.Value.Pieces)).ToList(),
                 log.ToList()
             )
         );
 
-    public Task Cheat() => Task.FromResult(stock[0].Pieces++);
+    public Task WriteInRead() => Task.FromResult(stock[0].Pieces++);
 
-    public Task<IReadOnlyList<string>> Neighbours() => Task.FromResult(ListKeys<IShelf>().Keys);
+    public Task<IReadOnlyList<string>> Neighbours() => Task.FromResult(ListKeys<ICollectionGrain>().Keys);
 
     public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
 

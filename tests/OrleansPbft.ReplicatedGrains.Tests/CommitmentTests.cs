@@ -8,10 +8,12 @@ public sealed class CommitmentTests
 {
     private static readonly byte[] Salt = new byte[32];
 
-    private readonly ISealer _sealer = new ReplicatedGrainTester(typeof(Sealer)).GetGrain<ISealer>("a");
+    private readonly ICommitmentGrain _grain = new ReplicatedGrainTester(
+        typeof(CommitmentGrain)
+    ).GetGrain<ICommitmentGrain>("a");
 
     [Fact]
-    public void The_digests_are_those_of_the_test_vectors()
+    public void The_digests_match_the_test_vectors()
     {
         var file = File.ReadAllText(Path.Combine(Repository.Root, "tests", "vectors", "signed-calls.json"));
         var vectors = JsonElement
@@ -27,10 +29,10 @@ public sealed class CommitmentTests
     [Fact]
     public async Task A_grain_and_a_client_commit_to_the_grains_path_and_to_UTF8()
     {
-        var expected = Commitment.Compute(Salt, new("Sealer", "a"), "ada", "Zoë"u8);
+        var expected = Commitment.Compute(Salt, new("CommitmentGrain", "a"), "ada", "Zoë"u8);
 
-        Assert.Equal(expected, Commitment.Create(Salt, _sealer, "ada", "Zoë"));
-        Assert.Equal(expected, await _sealer.Seal(Salt, "Zoë"));
+        Assert.Equal(expected, Commitment.Create(Salt, _grain, "ada", "Zoë"));
+        Assert.Equal(expected, await _grain.Seal(Salt, "Zoë"));
     }
 
     [Theory]
@@ -39,7 +41,7 @@ public sealed class CommitmentTests
     [InlineData(33)]
     public async Task A_salt_of_another_length_is_refused(int length)
     {
-        var refusal = await Assert.ThrowsAsync<ArgumentException>(() => _sealer.Seal(new byte[length], ""));
+        var refusal = await Assert.ThrowsAsync<ArgumentException>(() => _grain.Seal(new byte[length], ""));
 
         Assert.StartsWith($"A salt has 32 bytes, not {length}.", refusal.Message);
     }
@@ -47,15 +49,15 @@ public sealed class CommitmentTests
     [Fact]
     public void A_missing_committer_and_half_a_surrogate_pair_are_refused()
     {
-        Assert.Throws<ArgumentNullException>(() => Commitment.Create(Salt, _sealer, null!, ""));
-        Assert.Throws<ArgumentException>(() => Commitment.Create(Salt, _sealer, "\uD800", ""));
-        Assert.Throws<ArgumentException>(() => Commitment.Create(Salt, _sealer, "ada", "\uD800"));
+        Assert.Throws<ArgumentNullException>(() => Commitment.Create(Salt, _grain, null!, ""));
+        Assert.Throws<ArgumentException>(() => Commitment.Create(Salt, _grain, "\uD800", ""));
+        Assert.Throws<ArgumentException>(() => Commitment.Create(Salt, _grain, "ada", "\uD800"));
     }
 
     [Fact]
     public void Text_and_JSON_have_exactly_64_digits()
     {
-        var commitment = Commitment.Create(Salt, _sealer, "ada", "");
+        var commitment = Commitment.Create(Salt, _grain, "ada", "");
         var text = commitment.ToString();
 
         Assert.Equal(commitment, Commitment.Parse(text.ToUpperInvariant()));
@@ -79,20 +81,20 @@ public sealed class CommitmentTests
 
         int StepsOf(int times)
         {
-            var grains = new ExecutedGrains(typeof(Sealer));
-            grains.Call(ExecutedGrains.CallOf<Sealer>(nameof(ISealer.Repeat), bytes, times));
+            var grains = new ExecutedGrains(typeof(CommitmentGrain));
+            grains.Call(ExecutedGrains.CallOf<CommitmentGrain>(nameof(ICommitmentGrain.Repeat), bytes, times));
             return grains.Steps;
         }
     }
 
-    public interface ISealer : IReplicatedGrain, IGrainWithStringKey
+    public interface ICommitmentGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<Commitment> Seal(byte[] salt, string value);
 
         Task Repeat(int bytes, int times);
     }
 
-    public sealed class Sealer : ReplicatedGrain, ISealer
+    public sealed class CommitmentGrain : ReplicatedGrain, ICommitmentGrain
     {
         public Task<Commitment> Seal(byte[] salt, string value) =>
             Task.FromResult(Commitment.Create(salt, this, "ada", value));

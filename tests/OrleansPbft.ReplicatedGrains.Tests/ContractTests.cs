@@ -28,8 +28,8 @@ public sealed class ContractTests
         "Box.state.value is of the type CountedList, which cannot be kept. Use a List"
     )]
     [InlineData(
-        typeof(Grain<Holder<ICook>>),
-        "Box.state.value is of the type ICook, which cannot be kept. Only a reference to a replicated grain can."
+        typeof(Grain<Holder<IOrdinaryGrain>>),
+        "Box.state.value is of the type IOrdinaryGrain, which cannot be kept. Only a reference to a replicated grain can."
     )]
     [InlineData(
         typeof(Grain<Holder<IGrain>>),
@@ -40,9 +40,12 @@ public sealed class ContractTests
         "Box.state.value is of the type Three, which cannot be kept. Use an array."
     )]
     [InlineData(typeof(Grain<>), "Grain<TState> is generic, which a replicated grain cannot be.")]
-    [InlineData(typeof(Nothing), "Nothing must implement an interface that extends IReplicatedGrain.")]
+    [InlineData(
+        typeof(GrainWithoutInterface),
+        "GrainWithoutInterface must implement an interface that extends IReplicatedGrain."
+    )]
     [InlineData(typeof(Account), "Account asks for a Fees, which is not registered.")]
-    public void A_grain_that_cannot_work_is_refused(Type grain, string problem) =>
+    public void An_invalid_grain_class_is_refused(Type grain, string problem) =>
         Assert.StartsWith(
             problem,
             Assert.Throws<NotSupportedException>(() => Create(grain)).Message,
@@ -56,7 +59,7 @@ public sealed class ContractTests
     [Fact]
     public void The_list_of_grains_is_never_the_result_of_an_ordered_call()
     {
-        var grains = new ReplicatedGrainTester(typeof(Kettle));
+        var grains = new ReplicatedGrainTester(typeof(CounterGrain));
 
         Assert.Equal(1, grains.Run(GrainCall.Describe, isReadOnly: true).GetArrayLength());
         Assert.Throws<PbftOperationException>(() => grains.Run(GrainCall.Describe, isReadOnly: false));
@@ -66,19 +69,19 @@ public sealed class ContractTests
     public void The_build_gets_all_problems_of_a_class_at_once()
     {
         var problems = GrainClassCheck
-            .FindProblems(typeof(Hopeless).Assembly)
-            .Where(static one => one.Type == typeof(Hopeless))
-            .Select(static one => one.Problem);
+            .FindProblems(typeof(InvalidGrain).Assembly)
+            .Where(static found => found.Type == typeof(InvalidGrain))
+            .Select(static found => found.Problem);
 
         string[] expected =
         [
-            "Hopeless.OnDeactivateAsync would never be called.",
-            "IHopeless has 2 kinds of keys.",
-            "IHopeless.Count returns IAsyncEnumerable<Int32>. Return pages, or call Publish.",
-            "IHopeless.Echo is generic",
-            "IHopeless.Guarded has [Authorize], with a policy",
-            "Hopeless.state needs a name under which it is stored",
-            "Hopeless.prices has keys of the type Double",
+            "InvalidGrain.OnDeactivateAsync would never be called.",
+            "IInvalidGrain has 2 kinds of keys.",
+            "IInvalidGrain.Count returns IAsyncEnumerable<Int32>. Return pages, or call Publish.",
+            "IInvalidGrain.Echo is generic",
+            "IInvalidGrain.Guarded has [Authorize], with a policy",
+            "InvalidGrain.state needs a name under which it is stored",
+            "InvalidGrain.prices has keys of the type Double",
         ];
         Assert.Equal(expected, problems, static (start, problem) =>
             problem.StartsWith(start, StringComparison.Ordinal)
@@ -127,7 +130,7 @@ public sealed class ContractTests
         Task<int> Open();
     }
 
-    public interface IHopeless : IReplicatedGrain, IGrainWithStringKey, IGrainWithGuidKey
+    public interface IInvalidGrain : IReplicatedGrain, IGrainWithStringKey, IGrainWithGuidKey
     {
         IAsyncEnumerable<int> Count();
 
@@ -164,10 +167,10 @@ public sealed class ContractTests
     }
 
     [Trusted]
-    public sealed class Hopeless(
+    public sealed class InvalidGrain(
         IPersistentState<int> state,
         [FromKeyedServices("prices")] IDurableDictionary<double, int> prices
-    ) : ReplicatedGrain, IHopeless
+    ) : ReplicatedGrain, IInvalidGrain
     {
         public IAsyncEnumerable<int> Count() => prices.Values.ToAsyncEnumerable();
 
@@ -178,5 +181,5 @@ public sealed class ContractTests
         public Task OnDeactivateAsync(DeactivationReason reason, CancellationToken token) => Guarded();
     }
 
-    public sealed class Nothing : ReplicatedGrain;
+    public sealed class GrainWithoutInterface : ReplicatedGrain;
 }

@@ -58,7 +58,11 @@ public sealed class DefaultTests
 
     [Fact]
     public void A_state_that_no_call_could_load_is_not_stored() =>
-        Assert.Contains("bytes of memory when it is read", Refusal(nameof(ITicket.Crowd)), StringComparison.Ordinal);
+        Assert.Contains(
+            "bytes of memory when it is read",
+            Refusal(nameof(ITicket.GrowTooLarge)),
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public async Task Deactivating_runs_the_activation_again_but_never_deletes_a_field()
@@ -98,7 +102,7 @@ public interface ITicket : IReplicatedGrain, IGrainWithStringKey
 
     Task Share();
 
-    Task Crowd();
+    Task GrowTooLarge();
 }
 
 public interface IBadge : IReplicatedGrain, IGrainWithStringKey
@@ -155,7 +159,7 @@ public sealed class Ticket(
 
     public Task Share() => Task.FromResult(State.Gates = [.. Enumerable.Repeat(new Gate(), 2)]);
 
-    public Task Crowd()
+    public Task GrowTooLarge()
     {
         while (State.Rows.Count < 200_000)
             State.Rows.Add(null);

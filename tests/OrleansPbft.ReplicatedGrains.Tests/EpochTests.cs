@@ -32,15 +32,15 @@ public sealed class EpochTests : IAsyncDisposable
         _cluster = builder.Build();
     }
 
-    public interface ITeapot : IReplicatedGrain, IGrainWithStringKey
+    public interface IUpgradedGrain : IReplicatedGrain, IGrainWithStringKey
     {
-        Task<string> Pour();
+        Task<string> GetServiceName();
     }
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_proposal_that_refuses_the_answers_of_silos_holds_up_no_other()
+    public async Task A_proposal_too_large_for_the_responses_of_silos_does_not_block_other_proposals()
     {
         // Pad member a's record to the maximum result size, so that it has no room for the name of a ready silo.
         var padding = Changes(
@@ -86,7 +86,7 @@ public sealed class EpochTests : IAsyncDisposable
         var program = Get<SiloEnvironment>("a").Program;
         foreach (var member in Founders[1..])
             NextProgram.Save(FolderOf(member), program); // as 'cluster upgrade check' does
-        await Get<IGrainFactory>("b").GetGrain<IKettle>("kitchen").Fill(1);
+        await Get<IGrainFactory>("b").GetGrain<ICounterGrain>("shared").Add(1);
         await DecideAsync(ConfigurationChanges.Between(Current.Program, program));
         await Task.WhenAll(Founders[1..].Select(member => _logs[member].LineAsync("Epoch 2 has another program")));
 
@@ -100,7 +100,7 @@ public sealed class EpochTests : IAsyncDisposable
 
         await _logs["a"].LineAsync("runs r0 of epoch 2");
         Assert.Contains(
-            "Kettle/kitchen",
+            "CounterGrain/shared",
             await _logs["a"].LineAsync("epoch 2 cannot read all that was stored"),
             StringComparison.Ordinal
         );
@@ -119,9 +119,9 @@ public sealed class EpochTests : IAsyncDisposable
         Assert.True(_starting.TryDequeue(out var start));
         HostTests.AddGrain(
             silo.AddPbftReplica(FolderOf(start.Member)),
-            start.IsUpgraded ? typeof(Teapot) : typeof(Kettle)
+            start.IsUpgraded ? typeof(UpgradedGrain) : typeof(CounterGrain)
         );
-        silo.Services.AddSingleton<Leaves>().AddSingleton<ILoggerProvider>(_logs[start.Member]);
+        silo.Services.AddSingleton<UpgradedService>().AddSingleton<ILoggerProvider>(_logs[start.Member]);
     }
 
     private async Task DeployAsync(ClusterFile file)
@@ -135,7 +135,7 @@ public sealed class EpochTests : IAsyncDisposable
         await _cluster.DeployAsync(Cancelled);
     }
 
-    /// <summary>Restarts a member's silo with a program that has teapots instead of kettles.</summary>
+    /// <summary>Restarts a member's silo with a program that has another grain class.</summary>
     private async Task UpgradeAsync(string member)
     {
         await _cluster.StopSiloAsync(SiloOf(member), Cancelled);
@@ -166,7 +166,7 @@ public sealed class EpochTests : IAsyncDisposable
             await SubmitAsync(Respond.Of(current, member, proposal, ProposalResponse.Approve, Key($"{member}/admin")));
     }
 
-    private async Task<Proposal> ProposeAsync(string member, ConfigurationChanges changes)
+    private async Task<ConfigurationProposal> ProposeAsync(string member, ConfigurationChanges changes)
     {
         var record = await SubmitAsync(new ReadMember(member));
         return (await SubmitAsync(Propose.Of(Current, record, changes, [], Key($"{member}/admin")))).Open!;
@@ -189,13 +189,13 @@ public sealed class EpochTests : IAsyncDisposable
     /// An injected service. Injected services count as part of the program, so one assembly can provide two different
     /// programs.
     /// </summary>
-    public sealed class Leaves
+    public sealed class UpgradedService
     {
-        public string Kind { get; } = "green";
+        public string Name { get; } = "upgraded";
     }
 
-    public sealed class Teapot(Leaves leaves) : ReplicatedGrain<KettleState>, ITeapot
+    public sealed class UpgradedGrain(UpgradedService service) : ReplicatedGrain<CounterState>, IUpgradedGrain
     {
-        public Task<string> Pour() => Task.FromResult(leaves.Kind);
+        public Task<string> GetServiceName() => Task.FromResult(service.Name);
     }
 }

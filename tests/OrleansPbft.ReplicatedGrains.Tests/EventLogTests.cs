@@ -13,7 +13,7 @@ public sealed class EventLogTests
 
     public EventLogTests() => _state = new(_store);
 
-    private EventLog Log => new(_state, "Bell", _capacity);
+    private EventLog Log => new(_state, "EventGrain", _capacity);
 
     [Fact]
     public void The_position_of_a_quiet_key_outlasts_its_event_until_the_next_event_is_dropped()
@@ -39,7 +39,7 @@ public sealed class EventLogTests
     }
 
     [Fact]
-    public void A_reader_that_reads_when_it_is_woken_outlasts_the_markers_whose_number_is_limited()
+    public void A_reader_that_reads_when_notified_never_expires_although_markers_are_limited()
     {
         var seen = Publish("quiet");
         var position = Log.Read("quiet", Publish("other")).Position;
@@ -151,7 +151,7 @@ public sealed class EventLogTests
     }
 
     [Fact]
-    public void An_imported_log_takes_events_although_its_first_markers_were_being_deleted()
+    public void An_imported_log_accepts_events_although_its_first_markers_were_being_deleted()
     {
         for (var i = 0; i < 100; i++)
             Publish($"{i}");
@@ -189,7 +189,7 @@ public sealed class EventLogTests
     private EventPosition Publish(string key, HashSet<string>? topics = null)
     {
         var position = new EventPosition(_published.Count + 1, 0, 0);
-        Log.Append(new(position, default, key, "Rung", Payload.Null), topics ?? []);
+        Log.Append(new(position, default, key, "Emitted", Payload.Null), topics ?? []);
         _published.Add((key, position));
         return position;
     }

@@ -22,7 +22,7 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     public EverydayTests(TwoProcesses processes) => _grains = processes.Grains;
 
     [Fact]
-    public async Task Claims_work_with_four_libraries()
+    public async Task An_insurance_grain_can_use_four_third_party_libraries()
     {
         var policy = _grains.GetGrain<IPolicy>("P-1");
         await policy.Issue("2025-06-01", 12);
@@ -49,7 +49,7 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     }
 
     [Fact]
-    public async Task Declarations_work_with_json_signatures_and_tables()
+    public async Task A_customs_grain_can_use_json_signatures_and_tables()
     {
         const string Declaration = """
             {"container":"ABCU1234560","origin":"VN","transport":"Sea","arrival":"2027-01-04T01:00:00+02:00","invoice":"https://example.com/7",
@@ -106,18 +106,20 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     [InlineData("set", "b,a,b", "a,b")]
     [InlineData("hash", "abc", "BA7816BF")]
     public async Task A_result_is_the_same_on_every_machine(string what, string text, string expected) =>
-        Assert.Equal(expected, await _grains.GetGrain<IWorkshop>("w").Try(what, text));
+        Assert.Equal(expected, await _grains.GetGrain<IEverydayCodeGrain>("w").Try(what, text));
 
     [Theory]
     [InlineData("assert", "", "An assertion has failed. The text is empty.")]
     [InlineData("squares", "", "so it was stopped", Traits = ["Category", "Nightly"])]
     [InlineData("shared lists", "", "so it was stopped", Traits = ["Category", "Nightly"])]
     [InlineData("sorted json", "{}", "another order on other machines")]
-    public async Task What_cannot_be_made_safe_fails_with_the_reason(string what, string text, string reason) =>
+    public async Task Unsafe_code_fails_the_call_with_the_reason(string what, string text, string reason) =>
         Assert.Contains(
             reason,
             (
-                await Assert.ThrowsAsync<PbftOperationException>(() => _grains.GetGrain<IWorkshop>("w").Try(what, text))
+                await Assert.ThrowsAsync<PbftOperationException>(() =>
+                    _grains.GetGrain<IEverydayCodeGrain>("w").Try(what, text)
+                )
             ).Message
         );
 
@@ -128,11 +130,11 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
             weak = RSA.Create(1024);
         using ECDsa larger = ECDsa.Create(ECCurve.NamedCurves.nistP384),
             largest = ECDsa.Create(ECCurve.NamedCurves.nistP521);
-        var workshop = _grains.GetGrain<IWorkshop>("w");
+        var grain = _grains.GetGrain<IEverydayCodeGrain>("w");
 
-        Assert.Equal("False", await workshop.Try("rsa", usual.ExportSubjectPublicKeyInfoPem()));
-        Assert.Equal("False", await workshop.Try("ecdsa", larger.ExportSubjectPublicKeyInfoPem()));
-        Assert.Equal("False", await workshop.Try("ecdsa", largest.ExportSubjectPublicKeyInfoPem()));
+        Assert.Equal("False", await grain.Try("rsa", usual.ExportSubjectPublicKeyInfoPem()));
+        Assert.Equal("False", await grain.Try("ecdsa", larger.ExportSubjectPublicKeyInfoPem()));
+        Assert.Equal("False", await grain.Try("ecdsa", largest.ExportSubjectPublicKeyInfoPem()));
         var offCurve = larger.ExportSubjectPublicKeyInfo();
         offCurve[^1] ^= 1;
         foreach (
@@ -145,17 +147,19 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
         )
             Assert.Contains(
                 "must be a valid one of P-256",
-                (await Assert.ThrowsAsync<CryptographicException>(() => workshop.Try("rsa", pem))).Message
+                (await Assert.ThrowsAsync<CryptographicException>(() => grain.Try("rsa", pem))).Message
             );
     }
 
     [Theory]
     [InlineData("task", "Is an await missing?")]
-    public async Task What_only_a_call_can_notice_ends_it_alike_everywhere(string what, string problem) =>
+    public async Task A_problem_found_only_at_run_time_fails_the_call_on_every_machine(string what, string problem) =>
         Assert.Contains(
             problem,
             (
-                await Assert.ThrowsAsync<PbftOperationException>(() => _grains.GetGrain<IWorkshop>("w").Try(what, ""))
+                await Assert.ThrowsAsync<PbftOperationException>(() =>
+                    _grains.GetGrain<IEverydayCodeGrain>("w").Try(what, "")
+                )
             ).Message
         );
 
@@ -163,10 +167,10 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     public async Task A_failed_test_shows_where_the_grain_has_thrown()
     {
         var failure = await Assert.ThrowsAsync<FormatException>(() =>
-            _grains.GetGrain<IWorkshop>("w").Try("number", "x")
+            _grains.GetGrain<IEverydayCodeGrain>("w").Try("number", "x")
         );
 
-        Assert.Contains($"{nameof(Workshop)}.{nameof(Workshop.Try)}", failure.StackTrace);
+        Assert.Contains($"{nameof(EverydayCodeGrain)}.{nameof(EverydayCodeGrain.Try)}", failure.StackTrace);
     }
 
     public sealed class TwoProcesses : IDisposable
@@ -175,7 +179,7 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
 
         public TwoProcesses() => _second = Grains.UseSecondProcess();
 
-        public ReplicatedGrainTester Grains { get; } = new(typeof(Policy), typeof(Importer), typeof(Workshop));
+        public ReplicatedGrainTester Grains { get; } = new(typeof(Policy), typeof(Importer), typeof(EverydayCodeGrain));
 
         public void Dispose() => _second.Dispose();
     }
@@ -183,12 +187,12 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
 
 public sealed record Visit<T>(T Value);
 
-public interface IWorkshop : IReplicatedGrain, IGrainWithStringKey
+public interface IEverydayCodeGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task<string> Try(string what, string text);
 }
 
-public sealed partial class Workshop : ReplicatedGrain, IWorkshop
+public sealed partial class EverydayCodeGrain : ReplicatedGrain, IEverydayCodeGrain
 {
     [GeneratedRegex("a(?=b)")]
     private static partial Regex Lookahead { get; }
@@ -210,7 +214,7 @@ public sealed partial class Workshop : ReplicatedGrain, IWorkshop
                 ),
                 "sorted" => string.Join(
                     ',',
-                    text.Split(',').Aggregate(ImmutableSortedSet<string>.Empty, static (set, one) => set.Add(one))
+                    text.Split(',').Aggregate(ImmutableSortedSet<string>.Empty, static (set, item) => set.Add(item))
                 ),
                 "set" => string.Join(',', text.Split(',').ToImmutableHashSet().Order()),
                 "squares" => $"{Square(new BigInteger(3), times: 40).IsEven}",

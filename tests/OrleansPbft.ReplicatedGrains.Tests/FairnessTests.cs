@@ -16,7 +16,7 @@ public sealed class FairnessTests : LogbookRig
     [Trait("Category", "Nightly")]
     public void Thousands_of_differing_items_delay_other_clients_and_methods_by_two_polls_for_each_lane()
     {
-        Submit(Flooder, 5000, static i => Later($"fickle {i}", i % 2 == 0 ? "call" : "reminder"));
+        Submit(Flooder, 5000, static i => Later($"differing {i}", i % 2 == 0 ? "call" : "reminder"));
         Call("same client", nameof(ILogbook.Follow), "same client");
 
         for (var round = 1; round <= 3; round++)
@@ -34,9 +34,9 @@ public sealed class FairnessTests : LogbookRig
     }
 
     [Fact]
-    public void Sound_work_gets_every_other_poll_in_full_beside_a_lane_that_keeps_differing()
+    public void Deterministic_work_gets_every_other_poll_in_full_beside_a_lane_that_keeps_differing()
     {
-        Submit(Flooder, 100, static i => Later($"fickle {i}", "call"));
+        Submit(Flooder, 100, static i => Later($"differing {i}", "call"));
         Submit(Other, 400, static _ => Later("a", "call"));
 
         var schedule = new PollSchedule(Grains.Clock);
@@ -54,7 +54,7 @@ public sealed class FairnessTests : LogbookRig
     [Fact]
     public void A_lane_is_no_longer_suspect_after_its_probation()
     {
-        Grains.Call(Later("fickle", "call"), Other);
+        Grains.Call(Later("differing", "call"), Other);
         Grains.RunScheduled();
         var lane = Lane.Of(Scheduled.Single() with { Postponements = 0 });
 
@@ -70,7 +70,7 @@ public sealed class FairnessTests : LogbookRig
     }
 
     [Fact]
-    public void A_backlog_of_sound_work_does_not_delay_another_client() =>
+    public void A_backlog_of_deterministic_work_does_not_delay_another_client() =>
         AssertCallbackRunsInFirstPoll(subscribers: 30, items: 30);
 
     [Fact]
@@ -79,9 +79,9 @@ public sealed class FairnessTests : LogbookRig
         AssertCallbackRunsInFirstPoll(subscribers: 500, items: 100);
 
     [Theory]
-    [InlineData("fickle", "reminder", "ReceiveReminder")]
-    [InlineData("fickle", "call", "NoteOneWay")]
-    [InlineData("fickle", "item", "OnNextAsync")]
+    [InlineData("differing", "reminder", "ReceiveReminder")]
+    [InlineData("differing", "call", "NoteOneWay")]
+    [InlineData("differing", "item", "OnNextAsync")]
     [InlineData("huge", "reminder", "ReceiveReminder")]
     [InlineData("huge", "callback", "OnAnswer")]
     public void Work_keeps_its_age_through_retries_and_a_restart(string key, string kind, string method)
@@ -119,8 +119,8 @@ public sealed class FairnessTests : LogbookRig
     public void A_sender_and_a_stream_keep_their_order_across_lanes_and_leave_no_rows(string kind)
     {
         Call("a", nameof(ILogbook.Follow), "a");
-        Call("fickle", nameof(ILogbook.Follow), "fickle");
-        Submit(Flooder, 5, _ => Later("fickle", kind));
+        Call("differing", nameof(ILogbook.Follow), "differing");
+        Submit(Flooder, 5, _ => Later("differing", kind));
         for (var i = 0; i < 12; i++)
             Grains.Call(Later("a", kind, $"{i}"), i % 3 == 0 ? Flooder : Other);
 
@@ -129,7 +129,7 @@ public sealed class FairnessTests : LogbookRig
 
         Clock.IsStopped = true;
         RunScheduledAfter(seconds: 10);
-        Assert.Equal(5, CountLines("fickle"));
+        Assert.Equal(5, CountLines("differing"));
         Assert.Empty(Grains.Service.Values.Keys(FairQueue.Prefix));
         Assert.Null(Grains.Service.OldestWork);
     }
@@ -152,7 +152,7 @@ public sealed class FairnessTests : LogbookRig
     [InlineData("reminder")]
     public void A_lane_stays_on_probation_while_its_only_postponed_item_keeps_differing(string kind)
     {
-        Grains.Call(Later("fickle", kind), Flooder);
+        Grains.Call(Later("differing", kind), Flooder);
         Grains.RunScheduled();
 
         RunScheduledAfter(seconds: 10);
@@ -198,7 +198,7 @@ public sealed class FairnessTests : LogbookRig
     {
         AllowUsers(Flooder);
         string[] users = ["ada@bank", "bob@bank", "cy@bank", "di@bank"];
-        Submit(Flooder, users.Length, i => Later("fickle", "call") with { User = new(users[i], []) });
+        Submit(Flooder, users.Length, i => Later("differing", "call") with { User = new(users[i], []) });
         Assert.Single(Scheduled.Select(Lane.Of).Distinct());
         var postponed = 0;
 

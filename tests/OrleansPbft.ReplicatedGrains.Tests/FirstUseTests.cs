@@ -25,7 +25,7 @@ public sealed class FirstUseTests
     /// would diverge.
     /// </summary>
     [Fact]
-    public async Task A_singleton_is_made_outside_of_the_call_that_first_needs_it() =>
+    public async Task A_singleton_is_created_outside_of_the_call_that_first_needs_it() =>
         Assert.False(await GetShop().WasClerkMadeInCall());
 
     private static IShop GetShop() =>

@@ -117,7 +117,7 @@ public sealed class FrozenTests : IDisposable
     }
 
     [Theory, MemberData(nameof(AllWithCabinets))]
-    public async Task A_tester_takes_the_export_as_it_is(string release)
+    public async Task A_tester_imports_the_unmodified_export(string release)
     {
         var grains = new ReplicatedGrainTester(Grains);
 
@@ -155,7 +155,7 @@ public sealed class FrozenTests : IDisposable
         var recovered = directory.Open();
 
         using var journal = recovered.Journal;
-        Assert.Contains(recovered.Records, static one => one.Kind == JournalRecordKind.Committed);
+        Assert.Contains(recovered.Records, static record => record.Kind == JournalRecordKind.Committed);
         var state = new StateStore(rows).State!;
         state.Verify();
         Assert.Equal(file.Start, state.Id);
@@ -203,7 +203,7 @@ public sealed class FrozenTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Candidates))]
-    public async Task A_federation_imports_the_names_of_a_candidate_unchanged_into_a_domain(string candidate)
+    public async Task A_federation_imports_the_names_of_a_release_candidate_unchanged_into_a_domain(string candidate)
     {
         var export = PathOf(candidate, "export.jsonl");
         var import = ImportTests.CreateImport(Grains, "domain=museum roles=keeper", new KeyValueStore());
@@ -264,7 +264,9 @@ public sealed class FrozenTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Candidates))]
-    public void The_directory_and_the_files_of_a_candidate_are_refused_by_name_and_stay_untouched(string candidate)
+    public void The_directory_and_files_of_a_release_candidate_are_refused_with_its_version_and_stay_untouched(
+        string candidate
+    )
     {
         var directory = new DirectoryStorage(Unpack(candidate));
         var (cluster, journal) = (Path.Combine(_copy, "cluster.json"), Path.Combine(_copy, "epoch-2"));
@@ -330,7 +332,7 @@ public sealed class FrozenTests : IDisposable
         foreach (
             var segment in Directory
                 .GetFiles(journal)
-                .Where(static one => FileNames.IsSegment(Path.GetFileName(one), out _))
+                .Where(static path => FileNames.IsSegment(Path.GetFileName(path), out _))
         )
         {
             var bytes = File.ReadAllBytes(segment);

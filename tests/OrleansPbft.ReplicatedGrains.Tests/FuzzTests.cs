@@ -53,7 +53,7 @@ public sealed class FuzzTests
     [InlineData(1)]
     [InlineData(2, Traits = ["Category", "Nightly"])]
     [InlineData(3, Traits = ["Category", "Nightly"])]
-    public void Any_bytes_get_an_answer(int seed)
+    public void Arbitrary_bytes_as_an_operation_get_a_result(int seed)
     {
         var random = new Random(seed);
         var service = new ReplicatedGrainService(

@@ -11,38 +11,38 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-public interface ISleeper : IReplicatedGrain, IGrainWithStringKey
+public interface IHangingGrain : IReplicatedGrain, IGrainWithStringKey
 {
     [ReadOnly]
-    Task Sleep(bool hangs);
+    Task MayHang(bool hangs);
 
     [ReadOnly]
-    Task SleepAndWake(string other);
+    Task HangAndCall(string other);
 
     [OneWay]
-    Task Doze();
+    Task HangOneWay();
 
-    Task DozeLater();
+    Task HangLater();
 }
 
-public sealed class Sleeper : ReplicatedGrain, ISleeper
+public sealed class HangingGrain : ReplicatedGrain, IHangingGrain
 {
-    private int _dozes;
+    private int _scheduled;
 
-    public Task Sleep(bool hangs) => hangs ? HangingCallTests.Hang() : Task.CompletedTask;
+    public Task MayHang(bool hangs) => hangs ? HangingCallTests.Hang() : Task.CompletedTask;
 
-    public async Task SleepAndWake(string other)
+    public async Task HangAndCall(string other)
     {
         await HangingCallTests.Hang();
-        await GrainFactory.GetGrain<ISleeper>(other).Sleep(hangs: false);
+        await GrainFactory.GetGrain<IHangingGrain>(other).MayHang(hangs: false);
     }
 
-    public Task Doze() => HangingCallTests.Hang();
+    public Task HangOneWay() => HangingCallTests.Hang();
 
-    public Task DozeLater()
+    public Task HangLater()
     {
-        _dozes++;
-        return GrainFactory.GetGrain<ISleeper>($"dozer{_dozes}").Doze();
+        _scheduled++;
+        return GrainFactory.GetGrain<IHangingGrain>($"scheduled{_scheduled}").HangOneWay();
     }
 }
 
@@ -55,14 +55,14 @@ public sealed class HangingCallTests : IDisposable
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan Tick = TimeLimits.WatchdogTick;
     private static readonly ClientId Authority = new(1);
-    private static volatile Trap _trap = new();
+    private static volatile CallGate _trap = new();
 
     private readonly DirectoryInfo _root = Directory.CreateTempSubdirectory("orleanspbft-quarantine-");
     private readonly ManualTime _time = new();
     private readonly FakeLogger<CallQuarantine> _log = new();
-    private readonly List<Trap> _traps = [];
+    private readonly List<CallGate> _traps = [];
     private readonly ReplicatedGrainService _service = new(
-        new([typeof(Sleeper)], new ServiceCollection().BuildServiceProvider())
+        new([typeof(HangingGrain)], new ServiceCollection().BuildServiceProvider())
     )
     {
         RoleAuthority = [Authority],
@@ -121,7 +121,7 @@ public sealed class HangingCallTests : IDisposable
 
         _time.Advance(TimeSpan.FromHours(1));
         Assert.Contains(Refused, await RunAsync(JobOf(way)), StringComparison.Ordinal);
-        Assert.Null(await RunAsync(TrialOf(Sleep("other", hangs: false))));
+        Assert.Null(await RunAsync(TrialOf(MayHang("other", hangs: false))));
 
         hanging.Released.SetResult();
         Assert.True((await hanging.Entered.Task).Join(SafetyNet.Limit));
@@ -135,17 +135,17 @@ public sealed class HangingCallTests : IDisposable
         var context = default(OperationContext) with { Client = Authority };
         _state.RunAlone(GrainCall.SetRoles($"{Authority}", "web", []).Encode(), context, isRead: false);
         _state.RunAlone(GrainCall.AllowUsers($"{Authority}", new("bank", [])).Encode(), context, isRead: false);
-        var (eve, sound) = (new GrainUser("eve@bank", []), Sleep("a", hangs: false));
+        var (eve, sound) = (new GrainUser("eve@bank", []), MayHang("a", hangs: false));
 
-        await TimeOutAsync(TrialOf(Sleep("a") with { User = eve }));
-        await TimeOutAsync(TrialOf(Sleep("b") with { User = eve }));
+        await TimeOutAsync(TrialOf(MayHang("a") with { User = eve }));
+        await TimeOutAsync(TrialOf(MayHang("b") with { User = eve }));
 
-        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("c") with { User = eve })), StringComparison.Ordinal);
+        Assert.Contains(Refused, await RunAsync(TrialOf(MayHang("c") with { User = eve })), StringComparison.Ordinal);
         Assert.Null(await RunAsync(TrialOf(sound with { User = new("ada@bank", []) })));
         Assert.Null(await RunAsync(TrialOf(sound)));
         Assert.Null(await RunAsync(TrialOf(sound, client: 2)));
         Assert.Equal(
-            $"Sleeper.Sleep of any grain for the user eve@bank of the client {Authority}",
+            $"HangingGrain.MayHang of any grain for the user eve@bank of the client {Authority}",
             Assert.Single(_quarantine.Describe()).Calls
         );
     }
@@ -190,18 +190,18 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task The_operator_ends_the_quarantine_of_one_method_for_good()
+    public async Task The_operator_permanently_ends_the_quarantine_of_one_method()
     {
         await CrashAsync(Way.Call);
         await CrashAsync(Way.Call);
-        await TimeOutAsync(TrialOf(Sleep("b")));
+        await TimeOutAsync(TrialOf(MayHang("b")));
         await TimeOutAsync(JobOf(Way.Poll));
 
-        Assert.True(_quarantine.End("Sleeper.Sleep"));
+        Assert.True(_quarantine.End("HangingGrain.MayHang"));
 
-        Assert.False(_quarantine.End("Sleeper.Sleep"));
-        Assert.Equal("Sleeper.Doze", Assert.Single(_quarantine.Describe()).Method);
-        Assert.Null(await RunAsync(TrialOf(Sleep("b", hangs: false))));
+        Assert.False(_quarantine.End("HangingGrain.MayHang"));
+        Assert.Equal("HangingGrain.HangOneWay", Assert.Single(_quarantine.Describe()).Method);
+        Assert.Null(await RunAsync(TrialOf(MayHang("b", hangs: false))));
         Restart();
         Assert.Empty(_quarantine.Describe());
     }
@@ -213,7 +213,7 @@ public sealed class HangingCallTests : IDisposable
     {
         var stored = _state.TakeSnapshot();
         Assert.True(_state.Store.Save(stored) && _state.Restore(stored));
-        var call = ExecutedGrains.CallOf<Sleeper>(nameof(ISleeper.SleepAndWake), "0");
+        var call = ExecutedGrains.CallOf<HangingGrain>(nameof(IHangingGrain.HangAndCall), "0");
         ServiceJob job = way == Way.Read ? ReadOf(call) : TrialOf(call);
         var running = await HangAsync(job);
         var disk = SetTrap();
@@ -237,7 +237,7 @@ public sealed class HangingCallTests : IDisposable
     [InlineData(true)]
     public async Task A_slow_read_yields_only_to_a_waiting_batch_and_is_not_blamed(bool delaysBatch)
     {
-        var read = ReadOf(Sleep("a"));
+        var read = ReadOf(MayHang("a"));
         var slow = await HangAsync(read);
         read.DelaysBatch = delaysBatch;
 
@@ -257,7 +257,7 @@ public sealed class HangingCallTests : IDisposable
     [InlineData(1000, true)]
     public async Task After_a_second_a_trial_skips_its_further_requests(int milliseconds, bool skips)
     {
-        var trial = TrialOfAll(RequestOf(1, Sleep("a")), RequestOf(2, Sleep("b", hangs: false)));
+        var trial = TrialOfAll(RequestOf(1, MayHang("a")), RequestOf(2, MayHang("b", hangs: false)));
         var slow = await HangAsync(trial);
 
         _time.Advance(TimeSpan.FromMilliseconds(milliseconds));
@@ -273,7 +273,7 @@ public sealed class HangingCallTests : IDisposable
     [Fact]
     public async Task Calls_of_a_read_that_are_too_slow_only_together_cause_no_incident()
     {
-        var first = await HangAsync(ReadOf(Sleep("a"), Sleep("b"), Sleep("c")));
+        var first = await HangAsync(ReadOf(MayHang("a"), MayHang("b"), MayHang("c")));
         var second = SetTrap();
 
         _time.Advance(TimeLimits.Call);
@@ -287,7 +287,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task Under_a_debugger_neither_a_breakpoint_nor_the_stop_button_counts()
+    public async Task Under_a_debugger_neither_a_breakpoint_nor_the_stop_button_is_an_incident()
     {
         _thread = new(default, _quarantine, _time) { IsDebugged = static () => true };
         var waiting = await HangAsync(JobOf(Way.Call));
@@ -337,7 +337,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task Kills_that_are_far_apart_refuse_nothing()
+    public async Task Kills_that_are_far_apart_cause_no_quarantine()
     {
         await CrashAsync(Way.Call);
         _time.SetWallClock(TimeSpan.FromMinutes(11));
@@ -347,9 +347,9 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task Neither_a_kill_between_calls_nor_an_orderly_stop_during_a_call_counts()
+    public async Task Neither_a_kill_between_calls_nor_a_graceful_stop_during_a_call_is_an_incident()
     {
-        await RunAsync(TrialOf(Sleep("a", hangs: false)));
+        await RunAsync(TrialOf(MayHang("a", hangs: false)));
         Restart();
         await HangAsync(JobOf(Way.Call));
         _quarantine.Dispose();
@@ -379,12 +379,12 @@ public sealed class HangingCallTests : IDisposable
     public async Task Calls_are_marked_only_after_a_crash_and_then_only_the_crashing_grain_is_refused()
     {
         await CrashAsync(SecondCallHangs());
-        Assert.DoesNotContain(nameof(Sleeper), _log.LatestRecord.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain(nameof(HangingGrain), _log.LatestRecord.Message, StringComparison.Ordinal);
         await CrashAsync(SecondCallHangs());
 
-        Assert.Null(await RunAsync(TrialOf(Sleep("a"))));
-        Assert.Contains(Refused, await RunAsync(TrialOf(Sleep("b"), client: 2)), StringComparison.Ordinal);
-        Assert.Null(await RunAsync(TrialOf(Sleep("c"), client: 2)));
+        Assert.Null(await RunAsync(TrialOf(MayHang("a"))));
+        Assert.Contains(Refused, await RunAsync(TrialOf(MayHang("b"), client: 2)), StringComparison.Ordinal);
+        Assert.Null(await RunAsync(TrialOf(MayHang("c"), client: 2)));
         _time.SetWallClock(TimeSpan.FromHours(1));
         Assert.False(_quarantine.MarksCalls);
     }
@@ -442,18 +442,18 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Fact]
-    public async Task Kills_during_reads_that_otherwise_succeed_refuse_nothing()
+    public async Task Kills_during_reads_that_otherwise_succeed_cause_no_quarantine()
     {
         for (var kills = 0; kills < CallQuarantine.MaxPardons; kills++)
         {
             await CrashAsync(Way.Read);
             Assert.Empty(_quarantine.Describe());
-            Assert.Null(await RunAsync(ReadOf(Sleep($"{kills}"))));
+            Assert.Null(await RunAsync(ReadOf(MayHang($"{kills}"))));
         }
     }
 
     [Fact]
-    public async Task Crashes_during_reads_never_refuse_an_ordered_call()
+    public async Task Crashes_during_reads_never_quarantine_an_ordered_call()
     {
         for (var crashes = 0; crashes < 3; crashes++)
             await CrashAsync(Way.Read);
@@ -481,11 +481,11 @@ public sealed class HangingCallTests : IDisposable
     [Fact]
     public void The_operator_reads_a_state_from_a_copy_that_later_calls_do_not_change()
     {
-        ScheduleDoze();
-        var copy = _service.CopyRecord(new(nameof(Sleeper), "a"));
-        var read = GrainCall.GetState(nameof(Sleeper), "a");
+        ScheduleHang();
+        var copy = _service.CopyRecord(new(nameof(HangingGrain), "a"));
+        var read = GrainCall.GetState(nameof(HangingGrain), "a");
         var before = _service.Inspect(read).GetRawText();
-        ScheduleDoze();
+        ScheduleHang();
 
         Assert.Equal(before, copy.Inspect(read).GetRawText());
         Assert.NotEqual(before, _service.Inspect(read).GetRawText());
@@ -500,12 +500,12 @@ public sealed class HangingCallTests : IDisposable
         return Task.CompletedTask;
     }
 
-    private static GrainCall Sleep(string key, bool hangs = true) =>
-        new(nameof(Sleeper), key, nameof(ISleeper.Sleep), [JsonSerializer.SerializeToElement(hangs)]);
+    private static GrainCall MayHang(string key, bool hangs = true) =>
+        new(nameof(HangingGrain), key, nameof(IHangingGrain.MayHang), [JsonSerializer.SerializeToElement(hangs)]);
 
-    private void ScheduleDoze() =>
+    private void ScheduleHang() =>
         _state.RunAlone(
-            ExecutedGrains.CallOf<Sleeper>(nameof(ISleeper.DozeLater)).Encode(),
+            ExecutedGrains.CallOf<HangingGrain>(nameof(IHangingGrain.HangLater)).Encode(),
             default(OperationContext) with
             {
                 Sequence = new(_service.Values.Revision),
@@ -516,8 +516,8 @@ public sealed class HangingCallTests : IDisposable
     private ServiceJob JobOf(Way way)
     {
         if (way == Way.Poll && new Reminders(_service.Values).FirstDue is null)
-            ScheduleDoze();
-        return way == Way.Read ? ReadOf(Sleep("a")) : TrialOf(way == Way.Poll ? GrainCall.Remind : Sleep("a"));
+            ScheduleHang();
+        return way == Way.Read ? ReadOf(MayHang("a")) : TrialOf(way == Way.Poll ? GrainCall.Remind : MayHang("a"));
     }
 
     private ReadJob ReadOf(params GrainCall[] calls) =>
@@ -531,7 +531,7 @@ public sealed class HangingCallTests : IDisposable
 
     private Trial TrialOf(GrainCall call, uint client = 1) => TrialOfAll(RequestOf(client, call));
 
-    private Trial SecondCallHangs() => TrialOfAll(RequestOf(1, Sleep("a", hangs: false)), RequestOf(2, Sleep("b")));
+    private Trial SecondCallHangs() => TrialOfAll(RequestOf(1, MayHang("a", hangs: false)), RequestOf(2, MayHang("b")));
 
     private Trial TrialOfAll(params Core.Request[] requests) =>
         _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
@@ -546,7 +546,7 @@ public sealed class HangingCallTests : IDisposable
         return ended.Task;
     }
 
-    private Trap SetTrap()
+    private CallGate SetTrap()
     {
         var trap = _trap = new();
         _traps.Add(trap);
@@ -554,7 +554,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     /// <summary>Starts a job, and waits until its call hangs.</summary>
-    private async Task<Trap> HangAsync(ServiceJob job)
+    private async Task<CallGate> HangAsync(ServiceJob job)
     {
         var trap = SetTrap();
         trap.Ended = Start(job);
@@ -572,7 +572,7 @@ public sealed class HangingCallTests : IDisposable
     /// <summary>Ends the process during the trial of a sound call, and then decides the trial's slot.</summary>
     private async Task KillAsync(SlotFate fate)
     {
-        var trial = TrialOf(Sleep("a"));
+        var trial = TrialOf(MayHang("a"));
         await CrashAsync(trial);
         var timestamp = Instant.Of(_time.GetUtcNow()).Plus(fate == SlotFate.OtherDraftAfterRestart ? Second : -Second);
         var draft = fate is SlotFate.CallFinished or SlotFate.CallFailed
@@ -614,7 +614,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     /// <summary>Holds a grain call until the test releases it.</summary>
-    private sealed class Trap
+    private sealed class CallGate
     {
         public TaskCompletionSource<Thread> Entered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 

@@ -17,18 +17,21 @@ public sealed class HostTests
     [Fact]
     public async Task Grains_and_clients_call_a_replicated_grain_like_any_other()
     {
-        using var silo = await StartAsync(typeof(Kettle));
+        using var silo = await StartAsync(typeof(CounterGrain));
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
-        var kettle = grains.GetGrain<IKettle>("kitchen");
+        var counter = grains.GetGrain<ICounterGrain>("shared");
 
-        Assert.Equal(2, await kettle.Fill(2));
-        Assert.Equal(5, await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IKettle>("kitchen").Fill(3));
-        Assert.Equal(5, await kettle.Litres());
-        Assert.Equal("Too full.", (await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9))).Message);
-        Assert.Equal(5, await grains.GetGrain<ICook>("Bob").Look());
-        Assert.Equal("kitchen", await kettle.Name()); // of a base interface
-        await kettle.Boil(); // does not use the state
-        Assert.Equal(5, await kettle.Litres());
+        Assert.Equal(2, await counter.Add(2));
+        Assert.Equal(5, await silo.Services.GetRequiredService<IPbftClient>().GetGrain<ICounterGrain>("shared").Add(3));
+        Assert.Equal(5, await counter.Count());
+        Assert.Equal(
+            "The count would exceed 10.",
+            (await Assert.ThrowsAsync<PbftOperationException>(() => counter.Add(9))).Message
+        );
+        Assert.Equal(5, await grains.GetGrain<IOrdinaryGrain>("Bob").ReadCounter());
+        Assert.Equal("shared", await counter.Name()); // of a base interface
+        await counter.ScheduleReminder(); // does not use the state
+        Assert.Equal(5, await counter.Count());
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -36,13 +39,13 @@ public sealed class HostTests
     [Trait("Category", "Long")]
     public async Task A_call_through_orleans_can_have_an_id_which_later_calls_do_not_inherit()
     {
-        using var silo = await StartAsync(typeof(Kettle));
-        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+        using var silo = await StartAsync(typeof(CounterGrain));
+        var counter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("shared");
 
-        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
-        Assert.Equal(2, await kettle.Fill(1));
-        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
-        Assert.Equal(3, await kettle.WithCallId("a").WithCallId("b").Fill(1));
+        Assert.Equal(1, await counter.WithCallId("a").Add(1));
+        Assert.Equal(2, await counter.Add(1));
+        Assert.Equal(1, await counter.WithCallId("a").Add(1));
+        Assert.Equal(3, await counter.WithCallId("a").WithCallId("b").Add(1));
         // The HTTP API calls with the same key, the silo's own, so the call id is recognized on that path too.
         Assert.Equal(
             1,
@@ -50,7 +53,7 @@ public sealed class HostTests
                 await silo
                     .Services.GetRequiredService<GrainClient>()
                     .AskAsync(
-                        new("Kettle", "kitchen", "Fill", [System.Text.Json.JsonElement.Parse("1")], "a"),
+                        new("CounterGrain", "shared", "Add", [System.Text.Json.JsonElement.Parse("1")], "a"),
                         isReadOnly: false,
                         TestContext.Current.CancellationToken
                     )
@@ -60,13 +63,14 @@ public sealed class HostTests
     }
 
     /// <summary>
-    /// One of four replicas computes another state for Odd/b. It is outvoted, and stores the agreed state. One replica
-    /// also has a wrong row for Odd/a, as after a fault of its memory. The next checkpoint finds and names only that.
+    /// One of four replicas computes another state for NondeterministicGrain/b. It is outvoted, and stores the agreed
+    /// state. One replica also has a wrong row for NondeterministicGrain/a, as after a fault of its memory. The next
+    /// checkpoint finds and names only that.
     /// </summary>
     [Fact]
     public async Task A_grain_that_differs_at_one_replica_is_named()
     {
-        using var silo = await StartAsync(typeof(Odd), static options =>
+        using var silo = await StartAsync(typeof(NondeterministicGrain), static options =>
             options.Protocol = options.Protocol with { CheckpointInterval = 8, LogWindow = 16 }
         );
         var client = silo.Services.GetRequiredService<GrainClient>();
@@ -75,7 +79,7 @@ public sealed class HostTests
         silo.Services.GetRequiredService<SiloNodes>()
             .TryInspect<ReplicatedGrainService, object>(static grains =>
             {
-                grains.State.Set("Odd/a"u8, """{"state":{"isOdd":true}}"""u8);
+                grains.State.Set("NondeterministicGrain/a"u8, """{"state":{"differs":true}}"""u8);
                 return grains;
             });
 
@@ -83,7 +87,7 @@ public sealed class HostTests
         while (sequence < 8)
             sequence = (
                 await client.AskAsync(
-                    new("Odd", "b", "Count", []),
+                    new("NondeterministicGrain", "b", "Run", []),
                     isReadOnly: false,
                     TestContext.Current.CancellationToken
                 )
@@ -93,12 +97,24 @@ public sealed class HostTests
 
         await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
         Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
-        Assert.Contains("Odd/a", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
-        Assert.DoesNotContain("Odd/b", Assert.Single(Events("DifferenceFound")).Text, StringComparison.Ordinal);
-        var odd = silo
+        Assert.Contains(
+            "NondeterministicGrain/a",
+            Assert.Single(Events("DifferenceFound")).Text,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain(
+            "NondeterministicGrain/b",
+            Assert.Single(Events("DifferenceFound")).Text,
+            StringComparison.Ordinal
+        );
+        var damaged = silo
             .Services.GetRequiredService<IGrainFactory>()
             .GetGrain<IReplicaGrain>(Events("DifferenceFound").Single().Replica);
-        Assert.Contains("Odd/a", (await odd.GetStatus()).Health!.Divergence!.Names, StringComparison.Ordinal);
+        Assert.Contains(
+            "NondeterministicGrain/a",
+            (await damaged.GetStatus()).Health!.Divergence!.Names,
+            StringComparison.Ordinal
+        );
         await silo.StopAsync(TestContext.Current.CancellationToken);
 
         IEnumerable<EventDocument> Events(string kind) => history.NewestEvents(1000).Where(what => what.Kind == kind);
@@ -109,28 +125,28 @@ public sealed class HostTests
     [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task To_cancel_a_call_ends_the_wait_but_not_the_call(bool isThroughOrleans)
+    public async Task Cancellation_ends_the_wait_but_not_the_call(bool isThroughOrleans)
     {
         var entered = new TaskCompletionSource<CancellationToken>(TaskCreationOptions.RunContinuationsAsynchronously);
         var released = new TaskCompletionSource();
-        using var silo = await StartAsync(typeof(Oven), hold: token =>
+        using var silo = await StartAsync(typeof(BlockingGrain), hold: token =>
         {
             entered.TrySetResult(token);
             released.Task.Wait(SafetyNet.Limit, CancellationToken.None);
         });
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
-        var oven = isThroughOrleans
-            ? grains.GetGrain<IOven>("kitchen")
-            : silo.Services.GetRequiredService<IPbftClient>().GetGrain<IOven>("kitchen");
+        var grain = isThroughOrleans
+            ? grains.GetGrain<IBlockingGrain>("shared")
+            : silo.Services.GetRequiredService<IPbftClient>().GetGrain<IBlockingGrain>("shared");
         using var cancel = new CancellationTokenSource();
 
-        var call = oven.Bake(cancel.Token);
+        var call = grain.Increment(cancel.Token);
         Assert.Equal(CancellationToken.None, await entered.Task.InTime());
         await cancel.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(call.InTime);
         released.SetResult();
-        Assert.Equal(2, await oven.Bake(CancellationToken.None));
+        Assert.Equal(2, await grain.Increment(CancellationToken.None));
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -139,14 +155,14 @@ public sealed class HostTests
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_reminder_comes_in_an_idle_cluster()
+    public async Task A_reminder_fires_in_an_idle_cluster()
     {
-        using var silo = await StartAsync(typeof(Kettle));
-        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+        using var silo = await StartAsync(typeof(CounterGrain));
+        var counter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("shared");
 
-        await kettle.Boil();
+        await counter.ScheduleReminder();
 
-        await EventuallyAsync(kettle.HasBoiled);
+        await EventuallyAsync(counter.WasReminded);
         await silo.StopAsync(TestContext.Current.CancellationToken);
     }
 
@@ -177,7 +193,7 @@ public sealed class HostTests
     }
 
     [Fact]
-    public async Task A_grain_that_replicas_could_disagree_about_stops_the_start()
+    public async Task A_grain_that_replicas_could_disagree_about_fails_the_startup()
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() =>
             StartAsync(typeof(ContractTests.Grain<ContractTests.Deep>))

@@ -8,38 +8,38 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Server;
 using static System.Net.HttpStatusCode;
+using static OrleansPbft.ReplicatedGrains.Tests.CallerEchoSilo;
 using static OrleansPbft.ReplicatedGrains.Tests.CallerTests;
-using static OrleansPbft.ReplicatedGrains.Tests.WitnessSilo;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>The rights of those who call through a silo: its operator, its application, and their users.</summary>
 [Trait("Category", "Long")]
-public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSilo>, IAsyncLifetime
+public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerEchoSilo>, IAsyncLifetime
 {
     private const string Ada = $$"""{"name":"{{AdaName}}","roles":["teller","admin"]}""";
     private const string Bob = """{"name":"bob@bank","roles":["teller"]}""";
     private const string Eve = """{"name":"\u00e8ve@bank","roles":[]}""";
-    private const string Who = "POST grains/Witness/Who?key=a";
-    private const string EventsOfBob = "GET grains/Witness/events?key=bob@bank";
+    private const string Who = "POST grains/CallerEchoGrain/Who?key=a";
+    private const string EventsOfBob = "GET grains/CallerEchoGrain/events?key=bob@bank";
 
     /// <summary>The class allows these reads only to Bob.</summary>
     private static readonly string[] ReadsOfBob =
     [
-        "GET grains/Witness/state?key=bob@bank",
-        "GET grains/Witness/history?key=bob@bank",
-        """POST grains/Witness/history/proof {"key":"bob@bank","number":1}""",
-        "GET grains/Witness/indexes/Notes?value=bob@bank",
-        "GET grains/Witness/indexes/Notes?value=bob@bank&local=true",
+        "GET grains/CallerEchoGrain/state?key=bob@bank",
+        "GET grains/CallerEchoGrain/history?key=bob@bank",
+        """POST grains/CallerEchoGrain/history/proof {"key":"bob@bank","number":1}""",
+        "GET grains/CallerEchoGrain/indexes/Notes?value=bob@bank",
+        "GET grains/CallerEchoGrain/indexes/Notes?value=bob@bank&local=true",
         EventsOfBob,
     ];
 
     private static readonly string[] ProtectedReads =
     [
         .. ReadsOfBob,
-        "GET grains/Witness/keys",
-        "GET grains/Witness/entries?key=bob@bank&collection=any",
-        "GET grains/Witness/indexes/Notes/unindexed",
+        "GET grains/CallerEchoGrain/keys",
+        "GET grains/CallerEchoGrain/entries?key=bob@bank&collection=any",
+        "GET grains/CallerEchoGrain/indexes/Notes/unindexed",
     ];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -61,16 +61,16 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         await web.AllowUsersAsync(web.Id, Grant, Cancelled);
 
         RequestContext.Set("user", AdaName);
-        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").Who());
-        Assert.Equal("silo by silo []", await orleans.GetGrain<IWitness>("a").WithCallId("id").Who());
+        Assert.Equal("silo by silo []", await orleans.GetGrain<ICallerEchoGrain>("a").Who());
+        Assert.Equal("silo by silo []", await orleans.GetGrain<ICallerEchoGrain>("a").WithCallId("id").Who());
         Assert.Equal(
             "silo by silo []",
-            await silo.Services.GetRequiredService<IPbftClient>().GetGrain<IWitness>("a").Who()
+            await silo.Services.GetRequiredService<IPbftClient>().GetGrain<ICallerEchoGrain>("a").Who()
         );
 
         var ada = ForUser(web, "ada");
         var call = ada.WithReceipt();
-        Assert.Equal(AsAda, await call.GetGrain<IWitness>("a").Who());
+        Assert.Equal(AsAda, await call.GetGrain<ICallerEchoGrain>("a").Who());
         var index = call.LedgerIndex!.Value;
         Assert.NotNull((await ada.GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
         Assert.Null((await ForUser(web, "eve").GetReceiptAsync(index, Cancelled)).Verify(web.Cluster).Entry.Call);
@@ -93,17 +93,17 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         await ExpectAsync(Who, Eve, OK, "ève@bank by silo []");
         await ExpectAsync(Who, """{"name":"ada@bank"}""", OK, "ada@bank by silo []");
         await ExpectAsync(Who, """{"name":"ada@rival","roles":[]}""", Forbidden, "@bank");
-        await ExpectAsync("POST grains/Witness/Recur?key=a", Eve, Forbidden, "the role teller");
+        await ExpectAsync("POST grains/CallerEchoGrain/Recur?key=a", Eve, Forbidden, "the role teller");
 
-        await ExpectAsync($"POST grains/Witness/Note?key={AdaName}", Ada, OK, "ledgerIndex");
-        await ExpectAsync($"GET grains/Witness/state?key={AdaName}", Ada, OK, "by silo");
-        await ExpectAsync("GET grains/Witness/keys", user: null, OK, AdaName);
+        await ExpectAsync($"POST grains/CallerEchoGrain/Note?key={AdaName}", Ada, OK, "ledgerIndex");
+        await ExpectAsync($"GET grains/CallerEchoGrain/state?key={AdaName}", Ada, OK, "by silo");
+        await ExpectAsync("GET grains/CallerEchoGrain/keys", user: null, OK, AdaName);
         foreach (var read in new[] { "state?", "keys?", "events?", "entries?collection=any&" })
-            await ExpectAsync($"GET grains/Witness/{read}key={AdaName}", Eve, Forbidden, "may not read");
-        await ExpectAsync("GET grains/Witness/state?key=a", Ada, Forbidden, "The user ada@bank of");
-        await ExpectAsync("GET grains/Witness/state?key=a", Ada, Forbidden, "the State of Witness/a.");
+            await ExpectAsync($"GET grains/CallerEchoGrain/{read}key={AdaName}", Eve, Forbidden, "may not read");
+        await ExpectAsync("GET grains/CallerEchoGrain/state?key=a", Ada, Forbidden, "The user ada@bank of");
+        await ExpectAsync("GET grains/CallerEchoGrain/state?key=a", Ada, Forbidden, "the State of CallerEchoGrain/a.");
 
-        const string Find = $"GET grains/Witness/indexes/Notes?value={AdaName}";
+        const string Find = $"GET grains/CallerEchoGrain/indexes/Notes?value={AdaName}";
         await ExpectAsync($"{Find}&value=1", Ada, OK, AdaName);
         await ExpectAsync($"{Find}&from=2", Ada, OK, "[]");
         await ExpectAsync($"{Find}&before=two", Ada, BadRequest, "Int32");
@@ -112,13 +112,13 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         await ExpectAsync($"{Find}&local=true", user: null, OK, AdaName);
         await ExpectAsync(Find, user: null, Forbidden, "The client silo (");
         await ExpectAsync(Find, Ada, OK, "\"next\":null");
-        foreach (var range in new[] { Find, "GET grains/Witness/entries?key=a&collection=any" })
+        foreach (var range in new[] { Find, "GET grains/CallerEchoGrain/entries?key=a&collection=any" })
             await ExpectAsync($"{range}&values=1", Ada, BadRequest, "has no parameter");
-        await ExpectAsync("GET grains/Witness/indexes", Ada, OK, "Ready");
-        await ExpectAsync("GET grains/Witness/indexes/Notes/unindexed", user: null, OK, "[]");
+        await ExpectAsync("GET grains/CallerEchoGrain/indexes", Ada, OK, "Ready");
+        await ExpectAsync("GET grains/CallerEchoGrain/indexes/Notes/unindexed", user: null, OK, "[]");
         await ExpectAsync($"GET {HttpApi.OpenApiPath}", user: null, OK, "Notes(String Owner, Int32 Count)");
         await ExpectAsync("GET grains/caller", Ada, OK, "[\"teller\"]");
-        await ExpectAsync("GET grains/Witness/methods", Eve, OK, "clients with the role teller");
+        await ExpectAsync("GET grains/CallerEchoGrain/methods", Eve, OK, "clients with the role teller");
 
         await ExpectAsync(Who, """{"name":"a@b.org@bank"}""", Forbidden, "%40");
         await ExpectAsync("POST relay {}", user: null, UnsupportedMediaType, SignedCall.MediaType);
@@ -128,7 +128,10 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
             await ExpectAsync(Who, malformed, BadRequest, "must be JSON");
         foreach (var ofOperator in new[] { "GET grains/calls", "GET receipts/0", "POST backup" })
             await ExpectAsync(ofOperator, Ada, BadRequest, "knows no users");
-        var inBody = ExecutedGrains.CallOf<Witness>(nameof(IWitness.Who)) with { User = new(AdaName, []) };
+        var inBody = ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Who)) with
+        {
+            User = new(AdaName, []),
+        };
         await ExpectAsync(Untyped(inBody), user: null, BadRequest, "not in the body");
 
         Task ExpectAsync(string line, string? user, HttpStatusCode status, string part) =>
@@ -137,7 +140,7 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
     [Fact]
-    public async Task The_application_reaches_only_grains_and_what_is_open_to_everybody()
+    public async Task The_application_token_reaches_only_grains_and_public_endpoints()
     {
         var reached = new SortedSet<string>(StringComparer.Ordinal);
         foreach (var endpoint in silo.Server.Endpoints.OfType<RouteEndpoint>())
@@ -182,7 +185,7 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
             ],
             reached
         );
-        Assert.Equal(MethodNotAllowed, await StatusOfAsync(Application, "GET grains/Witness/Who?key=a"));
+        Assert.Equal(MethodNotAllowed, await StatusOfAsync(Application, "GET grains/CallerEchoGrain/Who?key=a"));
     }
 
     [Fact]
@@ -192,7 +195,7 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         await silo.ExpectAsync(Application, Who, user: null, OK, "silo by silo []");
         await silo.ExpectAsync(
             Application,
-            "POST grains/Witness/Note?key=bob@bank&receipt=true",
+            "POST grains/CallerEchoGrain/Note?key=bob@bank&receipt=true",
             Bob,
             OK,
             "ledgerIndex"
@@ -202,7 +205,13 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
             Assert.Equal((read, OK), (read, await StatusOfAsync(Application, read, Bob)));
         foreach (var user in new[] { Eve, null })
         {
-            await silo.ExpectAsync(Application, "POST grains/Witness/Recur?key=a", user, Forbidden, "the role teller");
+            await silo.ExpectAsync(
+                Application,
+                "POST grains/CallerEchoGrain/Recur?key=a",
+                user,
+                Forbidden,
+                "the role teller"
+            );
             foreach (var read in ProtectedReads)
                 await silo.ExpectAsync(Application, read, user, Forbidden, "\"forbidden\"");
         }
@@ -216,7 +225,7 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
             $"GET grains/{HistoryText.Names}/history?key={HistoryText.NoDomain}",
             $$"""POST grains/{{HistoryText.Names}}/history/proof {"key":"{{HistoryText.NoDomain}}","number":1}""",
             $"GET grains/{EventLog.Observers}/events",
-            """POST grains/Witness/Greet?key=a {"observer":"/any"}""",
+            """POST grains/CallerEchoGrain/Greet?key=a {"observer":"/any"}""",
         ];
         GrainCall[] builtIn =
         [
@@ -238,7 +247,7 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
             await silo.ExpectAsync(Application, Untyped(call), user: null, BadRequest, "There is no grain");
             await silo.ExpectAsync(
                 Application,
-                Untyped(call with { Grain = "Witness" }),
+                Untyped(call with { Grain = "CallerEchoGrain" }),
                 user: null,
                 BadRequest,
                 "has no method"
@@ -267,7 +276,9 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
         {
             while (held.Count < MaxOperations)
                 await TryHoldAsync(held is [] ? one.Task : others.Task);
-            foreach (var line in ProtectedReads.Concat([Who, "GET grains/caller", "GET grains/Witness/methods"]))
+            foreach (
+                var line in ProtectedReads.Concat([Who, "GET grains/caller", "GET grains/CallerEchoGrain/methods"])
+            )
                 await silo.ExpectAsync(Application, line, Bob, TooManyRequests, "MaxOperationsInFlight");
 
             one.SetResult();
@@ -299,14 +310,20 @@ public sealed class HttpCallerTests(WitnessSilo silo) : IClassFixture<WitnessSil
     public async Task OpenAPI_names_the_tokens_and_the_user_of_each_operation()
     {
         var document = JsonElement.Parse(
-            await silo.ExpectAsync(Application, $"GET {HttpApi.OpenApiPath}", user: null, OK, "WitnessEventAnnounced")
+            await silo.ExpectAsync(
+                Application,
+                $"GET {HttpApi.OpenApiPath}",
+                user: null,
+                OK,
+                "CallerEchoGrainEventAnnounced"
+            )
         );
         var schemes = document.GetProperty("components").GetProperty("securitySchemes");
         var paths = document.GetProperty("paths");
 
         Assert.Equal("bearer", schemes.GetProperty("applicationToken").GetProperty("scheme").GetString());
         Assert.Equal(["operatorToken"], TokensOf(paths.GetProperty("/v1/backup").GetProperty("post")));
-        Assert.True(paths.TryGetProperty("/v1/grains/Witness/events", out _));
+        Assert.True(paths.TryGetProperty("/v1/grains/CallerEchoGrain/events", out _));
         foreach (
             var path in paths.EnumerateObject().Where(static path => path.Name.Split('/') is [_, _, "grains", _, _, ..])
         )

@@ -21,14 +21,14 @@ public sealed class ImmutableCollectionTests
         """{"a":null,"b":[2],"c":[1,-1],"d":[]}"""
     )]
     [InlineData(
-        typeof(ImmutableDictionary<Spice, int>),
+        typeof(ImmutableDictionary<StockItem, int>),
         """[{"key":{"name":"b"},"value":1},{"key":{"name":"a"},"value":2}]""",
         """[{"key":{"name":"a"},"value":2},{"key":{"name":"b"},"value":1}]"""
     )]
     [InlineData(typeof(ImmutableSortedSet<string>), """["b","aa","C"]""", """["C","aa","b"]""")]
     [InlineData(typeof(ImmutableSortedDictionary<int, int>), """{"2":1,"-1":2}""", """{"-1":2,"2":1}""")]
     [InlineData(typeof(ImmutableStack<int>), "[3,1,2]", "[3,1,2]")]
-    public void A_collection_and_its_copy_have_one_spelling(Type type, string sent, string written)
+    public void A_collection_and_its_copy_have_the_same_encoding(Type type, string sent, string written)
     {
         var codec = Codecs.Of(type);
         var value = Reader.ReadAll(codec, JsonElement.Parse(sent), "It");
@@ -81,7 +81,7 @@ public sealed class ImmutableCollectionTests
     [Trait("Category", "Long")]
     public async Task Two_processes_agree_on_states_arguments_and_results()
     {
-        var grains = new ReplicatedGrainTester(typeof(SpiceRack));
+        var grains = new ReplicatedGrainTester(typeof(ImmutableCollectionGrain));
         using var second = grains.UseSecondProcess();
 
         await FillAsync(grains.GetGrainFactory());
@@ -92,7 +92,9 @@ public sealed class ImmutableCollectionTests
     public async Task The_collections_also_pass_through_Orleans()
     {
         var builder = HostTests.Builder(1);
-        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(SpiceRack)));
+        builder.ConfigureSilo(
+            static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(ImmutableCollectionGrain))
+        );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(TestContext.Current.CancellationToken);
 
@@ -101,13 +103,13 @@ public sealed class ImmutableCollectionTests
 
     private static async Task FillAsync(IGrainFactory grains)
     {
-        string[] names = [.. Enumerable.Range(10, 40).Select(static number => $"spice {number}")];
-        var rack = grains.GetGrain<ISpiceRack>("kitchen");
+        string[] names = [.. Enumerable.Range(10, 40).Select(static number => $"item {number}")];
+        var grain = grains.GetGrain<IImmutableCollectionGrain>("first");
 
-        await rack.Add([.. names[..30]]);
-        await rack.Add([.. names[30..]]);
-        await grains.GetGrain<ISpiceRack>("cellar").Replace(await rack.Read());
-        var stock = await rack.ReadFrom("cellar");
+        await grain.Add([.. names[..30]]);
+        await grain.Add([.. names[30..]]);
+        await grains.GetGrain<IImmutableCollectionGrain>("second").Replace(await grain.Read());
+        var stock = await grain.ReadFrom("second");
 
         Assert.Equal(names, stock.Names.Order(StringComparer.Ordinal));
         Assert.Equal(names, stock.Places.OrderBy(static entry => entry.Value).Select(static entry => entry.Key.Name));
@@ -121,33 +123,33 @@ public sealed class ImmutableCollectionTests
 }
 
 [GenerateSerializer]
-public sealed record Spice(string Name);
+public sealed record StockItem(string Name);
 
 [GenerateSerializer]
-public sealed record SpiceStock(
+public sealed record ImmutableStock(
     ImmutableHashSet<string> Names,
-    ImmutableDictionary<Spice, int> Places,
+    ImmutableDictionary<StockItem, int> Places,
     ImmutableSortedSet<string> Sorted,
     ImmutableSortedDictionary<string, int> Lengths,
     ImmutableStack<string> History
 );
 
-public interface ISpiceRack : IReplicatedGrain, IGrainWithStringKey
+public interface IImmutableCollectionGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Add(ImmutableHashSet<string> names);
 
-    Task Replace(SpiceStock stock);
+    Task Replace(ImmutableStock stock);
 
     [ReadOnly]
-    Task<SpiceStock> Read();
+    Task<ImmutableStock> Read();
 
-    Task<SpiceStock> ReadFrom(string rack);
+    Task<ImmutableStock> ReadFrom(string key);
 }
 
 /// <summary>Enumerates its sets and dictionaries as the build advises. A warning would fail this project's build.</summary>
-public sealed class SpiceRack : ReplicatedGrain, ISpiceRack
+public sealed class ImmutableCollectionGrain : ReplicatedGrain, IImmutableCollectionGrain
 {
-    private SpiceStock _stock = new([], [], [], ImmutableSortedDictionary<string, int>.Empty, []);
+    private ImmutableStock _stock = new([], [], [], ImmutableSortedDictionary<string, int>.Empty, []);
 
     public Task Add(ImmutableHashSet<string> names)
     {
@@ -166,9 +168,9 @@ public sealed class SpiceRack : ReplicatedGrain, ISpiceRack
         return Task.CompletedTask;
     }
 
-    public Task Replace(SpiceStock stock) => Task.FromResult(_stock = stock);
+    public Task Replace(ImmutableStock stock) => Task.FromResult(_stock = stock);
 
-    public Task<SpiceStock> Read() => Task.FromResult(_stock);
+    public Task<ImmutableStock> Read() => Task.FromResult(_stock);
 
-    public Task<SpiceStock> ReadFrom(string rack) => GrainFactory.GetGrain<ISpiceRack>(rack).Read();
+    public Task<ImmutableStock> ReadFrom(string key) => GrainFactory.GetGrain<IImmutableCollectionGrain>(key).Read();
 }

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Testing;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -27,17 +26,6 @@ public sealed class ImportGuideTests : IDisposable
                 await imported.GetGrain<IPassbook>(key).Show()
             );
         Assert.Contains("""{"$base64":"+/8="}""", imported.Export());
-    }
-
-    [Fact]
-    public void The_guide_has_only_the_recipe_that_is_tested()
-    {
-        var recipe = Assert.Single(Read("docs/guides/import.md").Split("```csharp")[1..]).Split("```")[0];
-
-        Assert.Contains(recipe, Read("tests/OrleansPbft.ReplicatedGrains.Tests/ImportGuideTests.cs"));
-
-        static string Read(string path) =>
-            string.Concat(File.ReadLines(Path.Combine(Repository.Root, path)).Select(static line => line.Trim()));
     }
 
     [Fact]

@@ -16,15 +16,15 @@ public sealed class ImportTests : IDisposable
 {
     private const string Service = $"\"service\":\"{ReplicatedGrainService.TableName}\"";
     private const string Good =
-        $$$$"""{{{{{Service}}}},"key":"Larder/a","json":{"state":{"label":"top","changes":0}}}""";
+        $$$$"""{{{{{Service}}}},"key":"ProjectedGrain/a","json":{"state":{"label":"top","changes":0}}}""";
 
     private static readonly Type[] Grains =
     [
-        typeof(Larder),
-        typeof(Listener),
-        typeof(Radio),
+        typeof(ProjectedGrain),
+        typeof(ExplicitSubscriberGrain),
+        typeof(ProducerGrain),
         typeof(Buyer),
-        typeof(Kettle),
+        typeof(CounterGrain),
     ];
 
     private readonly string _file = Path.GetTempFileName();
@@ -32,15 +32,15 @@ public sealed class ImportTests : IDisposable
     public void Dispose() => File.Delete(_file);
 
     [Fact]
-    public async Task An_export_comes_back_with_its_collections_roles_and_subscriptions()
+    public async Task An_import_restores_collections_roles_and_subscriptions()
     {
         var old = new ReplicatedGrainTester(Grains);
         old.SignInAs("ada", "reader");
-        await old.GetGrain<ILarder>("a").Fill(300);
-        await old.GetGrain<ILarder>("a").Replace("rice"); // some replaced entries are not purged yet
-        await old.GetGrain<ILarder>("b").Label(new('x', 200_000)); // a value this large is stored in parts
-        await old.GetGrain<IListener>("ada").TuneIn("jazz");
-        await old.GetGrain<IKettle>("a").Boil();
+        await old.GetGrain<IProjectedGrain>("a").Fill(300);
+        await old.GetGrain<IProjectedGrain>("a").Replace("rice"); // some replaced entries are not purged yet
+        await old.GetGrain<IProjectedGrain>("b").Label(new('x', 200_000)); // a value this large is stored in parts
+        await old.GetGrain<IExplicitSubscriberGrain>("ada").Subscribe("jazz");
+        await old.GetGrain<ICounterGrain>("a").ScheduleReminder();
         var lines = old.Export();
 
         var state = Import(lines);
@@ -54,13 +54,16 @@ public sealed class ImportTests : IDisposable
         Assert.NotEqual(state.Digest, Import(lines.Replace("jazz", "rock", StringComparison.Ordinal)).Digest);
         var grains = new ReplicatedGrainTester(Grains);
         grains.Import(Export(state));
-        await grains.GetGrain<IRadio>("jazz").Play("song");
-        await grains.GetGrain<ILarder>("a").Put("tea", 2);
+        await grains.GetGrain<IProducerGrain>("jazz").Send("item");
+        await grains.GetGrain<IProjectedGrain>("a").Put("tea", 2);
         grains.RunReminders();
-        Assert.Equal(new() { ["rice"] = 1, ["tea"] = 2 }, await grains.GetGrain<ILarder>("a").List());
+        Assert.Equal(new() { ["rice"] = 1, ["tea"] = 2 }, await grains.GetGrain<IProjectedGrain>("a").List());
         Assert.Equal(
-            (200_000, "song"),
-            (await grains.GetGrain<ILarder>("b").LabelLength(), await grains.GetGrain<IListener>("ada").Heard())
+            (200_000, "item"),
+            (
+                await grains.GetGrain<IProjectedGrain>("b").LabelLength(),
+                await grains.GetGrain<IExplicitSubscriberGrain>("ada").Received()
+            )
         );
         Assert.Contains("~client-name/ada", grains.Export(), StringComparison.Ordinal);
     }
@@ -75,7 +78,7 @@ public sealed class ImportTests : IDisposable
         var old = new ReplicatedGrainTester(Grains);
         var label = new string('x', Services.ServiceState.PartBytes - 28 + extra);
         foreach (var key in (string[])["a", "ab", "a\u00E9"])
-            await old.GetGrain<ILarder>(key).Label(label);
+            await old.GetGrain<IProjectedGrain>(key).Label(label);
 
         var lines = Export(Import(old.Export())).Split('\n');
 
@@ -95,7 +98,7 @@ public sealed class ImportTests : IDisposable
             new
             {
                 service,
-                key = "Larder/a",
+                key = "ProjectedGrain/a",
                 value = json[..Cut],
             }
         );
@@ -103,7 +106,7 @@ public sealed class ImportTests : IDisposable
             new
             {
                 service,
-                keyBase64 = (byte[])[0xFF, .. "Larder/a"u8, 0x80],
+                keyBase64 = (byte[])[0xFF, .. "ProjectedGrain/a"u8, 0x80],
                 value = json[Cut..],
             }
         );
@@ -113,22 +116,25 @@ public sealed class ImportTests : IDisposable
 
         Assert.Contains(json, tester.Export(), StringComparison.Ordinal);
         Assert.Contains(json, Export(Import($"{rest}\n{first}")), StringComparison.Ordinal);
-        Assert.Contains("the parts of Larder/a", Assert.Throws<InvalidDataException>(() => Import(first)).Message);
+        Assert.Contains(
+            "the parts of ProjectedGrain/a",
+            Assert.Throws<InvalidDataException>(() => Import(first)).Message
+        );
     }
 
     [Theory]
-    [InlineData("\"key\":\"Larder/a\",\"json\":{\"state\":{}}", "An earlier line has the same key")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":{\"state\":{\"lable\":\"x\"}}", "lable")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":{\"state\":{\"changes\":\"many\"}}", "changes")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":{\"label\":\"x\"}", "label")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":7", "must be an object")]
+    [InlineData("\"key\":\"ProjectedGrain/a\",\"json\":{\"state\":{}}", "An earlier line has the same key")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"state\":{\"lable\":\"x\"}}", "lable")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"state\":{\"changes\":\"many\"}}", "changes")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"label\":\"x\"}", "label")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":7", "must be an object")]
     [InlineData("\"key\":\"Pantri/b\",\"json\":{\"state\":{}}", "Pantri")]
     [InlineData("\"key\":\"b\",\"json\":{\"state\":{}}", "such as Account/alice")]
     [InlineData("\"key\":\"~client/b\",\"json\":null", "is null")]
     [InlineData("\"key\":\"~b\",\"json\":{}", "tilde")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":{\"jars/\":[1,2,0]}", "the number of its entries")]
-    [InlineData("\"key\":\"Larder/b\",\"jsn\":{}", "json or a value")]
-    [InlineData("\"key\":\"Larder/b\",\"json\":{", "json or a value")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"items/\":[1,2,0]}", "the number of its entries")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"jsn\":{}", "json or a value")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{", "json or a value")]
     public void A_bad_line_is_refused_with_its_number_and_reason(string members, string reason)
     {
         var refusal = Assert.Throws<InvalidDataException>(() => Import($"{Good}\n\n{{{Service},{members}}}\n"));
@@ -138,7 +144,7 @@ public sealed class ImportTests : IDisposable
     }
 
     [Fact]
-    public async Task A_payment_that_was_under_way_is_neither_dropped_nor_repeated()
+    public async Task A_pending_payment_is_neither_dropped_nor_repeated()
     {
         var old = new ReplicatedGrainTester(Grains);
         await old.GetGrain<IBuyer>("ada").Ask("replica-0", 1);
@@ -154,14 +160,14 @@ public sealed class ImportTests : IDisposable
     public async Task No_position_from_before_an_import_or_of_another_import_is_accepted()
     {
         var old = new ReplicatedGrainTester(Grains);
-        var stream = new StreamPath("songs", "jazz");
+        var stream = new StreamPath("items", "jazz");
         var early = LatestIn(old);
-        await old.GetGrain<IRadio>("jazz").Play("left out");
+        await old.GetGrain<IProducerGrain>("jazz").Send("left out");
         var (grains, other) = (new ReplicatedGrainTester(Grains), new ReplicatedGrainTester(Grains));
         grains.Import(Export(Import(old.Export())));
         other.Import(Export(Import(old.Export() + Good)));
         var start = LatestIn(grains);
-        await grains.GetGrain<IRadio>("jazz").Play("new");
+        await grains.GetGrain<IProducerGrain>("jazz").Send("new");
 
         Assert.All([early, LatestIn(old), LatestIn(other)], position => Assert.True(Read(position).IsExpired));
         Assert.Single(Read(start).Events);

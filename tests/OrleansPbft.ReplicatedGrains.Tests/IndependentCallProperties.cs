@@ -66,14 +66,15 @@ public sealed class IndependentCallProperties
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Among_any_neighbours_a_call_has_the_outcome_that_it_has_alone() => Sweep(firstSeed: 0, seeds: 10);
+    public void The_outcome_of_a_call_does_not_depend_on_unrelated_calls_in_its_batch() =>
+        Sweep(firstSeed: 0, seeds: 10);
 
     [Fact]
     [Trait("Category", "Nightly"), Trait("Category", "Sweep")]
-    public void The_same_holds_for_many_seeds() => Sweep(firstSeed: 10, seeds: 500);
+    public void Calls_are_independent_for_many_seeds() => Sweep(firstSeed: 10, seeds: 500);
 
     [Fact]
-    public void No_padding_lets_a_short_result_count_and_a_long_one_not()
+    public void Whether_a_call_is_executed_does_not_depend_on_the_size_of_its_result()
     {
         var grains = CreateGrains(replicas: 1);
         HashSet<ExecutionStatus> seen = [];

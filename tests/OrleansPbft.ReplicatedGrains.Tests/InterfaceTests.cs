@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class InterfaceTests
 {
     [Fact]
-    public async Task A_reminder_passes_a_role_where_its_grain_is_allowed()
+    public async Task A_reminder_needs_no_role_for_a_method_that_allows_its_grain()
     {
         var grains = new ReplicatedGrainTester(typeof(Meter));
         var meter = grains.GetGrain<IMeter>("a");
@@ -25,7 +25,7 @@ public sealed class InterfaceTests
     }
 
     [Fact]
-    public async Task What_a_class_allows_does_not_lift_the_rule_of_a_method() =>
+    public async Task A_permission_on_the_class_does_not_override_the_rule_of_a_method() =>
         await Assert.ThrowsAsync<UnauthorizedAccessException>(
             new ReplicatedGrainTester(typeof(Meter)).GetGrain<IMeter>("a").BreakOther
         );
@@ -67,12 +67,12 @@ public sealed class InterfaceTests
         Assert.Equal(1, await grains.GetGrain<IMeterDisplay>("a").Read());
         Assert.Equal(1, await grains.GetGrain<IMeter>("b").ReadOther(grains.GetGrain<IMeter>("a")));
         using var deadline = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        while (!spans.Any(one => one.OperationName == "Meter.Read" && IsNested(one)))
+        while (!spans.Any(read => read.OperationName == "Meter.Read" && IsNested(read)))
             await Task.Delay(10, deadline.Token);
         await silo.StopAsync(deadline.Token);
 
         bool IsNested(Activity span) =>
-            spans.Any(one => one.SpanId == span.ParentSpanId && one.OperationName == "Meter.ReadOther");
+            spans.Any(parent => parent.SpanId == span.ParentSpanId && parent.OperationName == "Meter.ReadOther");
     }
 }
 

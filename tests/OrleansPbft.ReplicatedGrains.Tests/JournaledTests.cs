@@ -28,7 +28,7 @@ public sealed class JournaledTests
         Assert.Equal("a,b a,b a a,b", await new ReplicatedGrainTester(typeof(Basket)).GetGrain<IBasket>("b").Fill());
 
     [Fact]
-    public async Task A_call_that_fails_leaves_no_event_even_if_it_catches_the_failure_of_one()
+    public async Task A_failed_call_leaves_no_event_even_if_it_catches_the_exception_of_an_event()
     {
         await Tab.Order(1, 5);
 
@@ -39,14 +39,14 @@ public sealed class JournaledTests
         );
         Assert.Contains(
             "is [ReadOnly], so it cannot raise an event",
-            (await Assert.ThrowsAsync<PbftOperationException>(Tab.Cheat)).Message
+            (await Assert.ThrowsAsync<PbftOperationException>(Tab.RaiseInRead)).Message
         );
 
         Assert.Equal((5, 1), await Tab.Read());
     }
 
     [Fact]
-    public void A_write_takes_as_many_steps_after_10_000_events()
+    public void A_write_costs_the_same_after_10_000_events()
     {
         var service = new ReplicatedGrainService(new([typeof(Tab)], new ServiceCollection().BuildServiceProvider()));
         Order(10);
@@ -98,7 +98,7 @@ public interface ITab : IReplicatedGrain, IGrainWithStringKey
     Task<List<string>> History(int from, int to);
 
     [ReadOnly]
-    Task Cheat();
+    Task RaiseInRead();
 }
 
 public sealed class Tab : ReplicatedJournaledGrain<TabState>, ITab
@@ -133,9 +133,9 @@ public sealed class Tab : ReplicatedJournaledGrain<TabState>, ITab
     public Task<(int Cents, int Version)> Read() => Task.FromResult((State.Cents, Version));
 
     public async Task<List<string>> History(int from, int to) =>
-        [.. (await RetrieveConfirmedEvents(from, to)).Select(static one => $"{one}")];
+        [.. (await RetrieveConfirmedEvents(from, to)).Select(static confirmed => $"{confirmed}")];
 
-    public Task Cheat() => Order(1, 1);
+    public Task RaiseInRead() => Order(1, 1);
 
     private string Describe() => $"{State.Cents} {TentativeState.Cents} v{Version} u{UnconfirmedEvents.Count()}";
 }

@@ -15,7 +15,7 @@ public sealed class KeptValueTests
     private static readonly ValueReader Reader = new ClientGrainFactory(new ReplicatedGrainTester()).Reader;
 
     [Fact]
-    public void Values_come_back_as_they_were_and_have_one_spelling()
+    public void Values_round_trip_and_have_one_encoding()
     {
         Keeps(BigInteger.Pow(10, 30), "\"1000000000000000000000000000000\"");
         Keeps(new DateTime(2030, 1, 2, 3, 4, 5, DateTimeKind.Utc), "\"2030-01-02T03:04:05Z\"");
@@ -75,27 +75,31 @@ public sealed class KeptValueTests
         );
 
     [Theory]
-    [InlineData("shared object", "Drawer.orders[] is an object that another member holds too")]
-    [InlineData("shared list", "Drawer.tags is an object that another member holds too")]
-    [InlineData("field that holds a part of the state", "Drawer.tags is an object that another member holds too")]
-    [InlineData("elements that have become equal", "Drawer.marks has two equal keys")]
-    [InlineData("view", "Drawer.view is a query or a view")]
-    [InlineData("comparer", "Drawer.names has a comparer")]
-    [InlineData("half a character", "Drawer.tags[] is not valid Unicode")]
-    [InlineData("subclass of a list", "Drawer.tags is a CountedList, and would be read back as a List")]
-    [InlineData("set as a collection", "Drawer.any is a HashSet<String>, and would be read back as a List")]
+    [InlineData("shared object", "KeptState.orders[] is an object that another member holds too")]
+    [InlineData("shared list", "KeptState.tags is an object that another member holds too")]
+    [InlineData("field that holds a part of the state", "KeptState.tags is an object that another member holds too")]
+    [InlineData("elements that have become equal", "KeptState.marks has two equal keys")]
+    [InlineData("view", "KeptState.view is a query or a view")]
+    [InlineData("comparer", "KeptState.names has a comparer")]
+    [InlineData("half a character", "KeptState.tags[] is not valid Unicode")]
+    [InlineData("subclass of a list", "KeptState.tags is a CountedList, and would be read back as a List")]
+    [InlineData("set as a collection", "KeptState.any is a HashSet<String>, and would be read back as a List")]
     public async Task A_call_whose_state_would_lose_something_is_refused_and_the_grain_stays_usable(
         string change,
         string problem
     )
     {
-        var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
-        await desk.Change("nothing");
+        var grain = new ReplicatedGrainTester(typeof(KeptValueGrain)).GetGrain<IKeptValueGrain>("a");
+        await grain.Change("nothing");
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => desk.Change(change));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Change(change));
 
-        Assert.StartsWith($"The state of Desk/a cannot be kept: {problem}", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(2, await desk.Change("nothing"));
+        Assert.StartsWith(
+            $"The state of KeptValueGrain/a cannot be kept: {problem}",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+        Assert.Equal(2, await grain.Change("nothing"));
     }
 
     [Theory]
@@ -105,19 +109,19 @@ public sealed class KeptValueTests
     [InlineData("sorted names")]
     [InlineData("array as a list")]
     [InlineData("subclass of the state")]
-    public async Task What_can_be_kept_is_accepted(string change)
+    public async Task A_state_that_can_be_stored_without_loss_is_accepted(string change)
     {
-        var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
+        var grain = new ReplicatedGrainTester(typeof(KeptValueGrain)).GetGrain<IKeptValueGrain>("a");
 
-        Assert.Equal((1, 2), (await desk.Change(change), await desk.Change("nothing")));
+        Assert.Equal((1, 2), (await grain.Change(change), await grain.Change("nothing")));
     }
 
     [Fact]
-    public async Task An_argument_that_would_arrive_as_something_else_is_not_sent()
+    public async Task An_argument_that_would_change_in_transit_is_not_sent()
     {
-        var desk = new ReplicatedGrainTester(typeof(Desk)).GetGrain<IDesk>("a");
+        var grain = new ReplicatedGrainTester(typeof(KeptValueGrain)).GetGrain<IKeptValueGrain>("a");
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => desk.Change("\U0001F600"[..1]));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Change("\U0001F600"[..1]));
 
         Assert.StartsWith(
             "An argument cannot be kept: String is not valid Unicode",
@@ -125,20 +129,20 @@ public sealed class KeptValueTests
             StringComparison.Ordinal
         );
         Assert.False(refusal.MayHaveExecuted);
-        Assert.Equal(0, await desk.Count());
+        Assert.Equal(0, await grain.Count());
     }
 
     [Fact]
     public async Task A_nested_call_whose_result_cannot_be_kept_has_changed_nothing()
     {
-        var grains = new ReplicatedGrainTester(typeof(Desk));
+        var grains = new ReplicatedGrainTester(typeof(KeptValueGrain));
 
         Assert.StartsWith(
             "The result cannot be kept",
-            await grains.GetGrain<IDesk>("a").TryOther(),
+            await grains.GetGrain<IKeptValueGrain>("a").TryOther(),
             StringComparison.Ordinal
         );
-        Assert.Equal(0, await grains.GetGrain<IDesk>("b").Count());
+        Assert.Equal(0, await grains.GetGrain<IKeptValueGrain>("b").Count());
     }
 
     [Fact]
@@ -190,7 +194,7 @@ public sealed class KeptValueTests
             );
     }
 
-    public interface IDesk : IReplicatedGrain, IGrainWithStringKey
+    public interface IKeptValueGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<int> Change(string change);
 
@@ -202,7 +206,7 @@ public sealed class KeptValueTests
         Task<int> Count();
     }
 
-    public sealed class Desk : ReplicatedGrain<Drawer>, IDesk
+    public sealed class KeptValueGrain : ReplicatedGrain<KeptState>, IKeptValueGrain
     {
         public List<string>? Alias { get; set; }
 
@@ -241,7 +245,7 @@ public sealed class KeptValueTests
         {
             try
             {
-                return await GrainFactory.GetGrain<IDesk>("b").Spoil();
+                return await GrainFactory.GetGrain<IKeptValueGrain>("b").Spoil();
             }
             catch (OperationRejectedException refusal)
             {
@@ -252,7 +256,7 @@ public sealed class KeptValueTests
         public Task<int> Count() => Task.FromResult(State.Calls);
     }
 
-    public class Drawer
+    public class KeptState
     {
         public int Calls { get; set; }
 
@@ -290,7 +294,7 @@ public sealed class KeptValueTests
         public int Number { get; set; }
     }
 
-    public sealed class BigDrawer : Drawer;
+    public sealed class BigDrawer : KeptState;
 
     public sealed class Order
     {

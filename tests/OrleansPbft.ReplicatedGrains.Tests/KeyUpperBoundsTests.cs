@@ -21,7 +21,7 @@ public sealed class KeyUpperBoundsTests
     private TableBuffer Table => _buffer.Tables[0];
 
     [Fact]
-    public void Only_the_first_appends_to_a_group_ask_the_storage()
+    public void Only_the_first_appends_to_a_group_read_from_storage()
     {
         _storage.Reads = 0;
 

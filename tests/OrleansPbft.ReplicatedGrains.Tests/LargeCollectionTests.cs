@@ -9,11 +9,11 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class LargeCollectionTests
 {
     private readonly ReplicatedGrainService _service = new(
-        new([typeof(Depot)], new ServiceCollection().BuildServiceProvider())
+        new([typeof(LargeCollectionGrain)], new ServiceCollection().BuildServiceProvider())
     );
 
     [Fact]
-    public void Keys_have_their_order_and_equal_ones_are_one()
+    public void Keys_sort_like_their_values_and_equal_values_give_the_same_key()
     {
         object[][] sorted =
         [
@@ -42,21 +42,21 @@ public sealed class LargeCollectionTests
     [Fact]
     public async Task Queue_and_set_behave_like_those_of_dotnet()
     {
-        var depot = new ReplicatedGrainTester(typeof(Depot)).GetGrain<IDepot>("d");
+        var depot = new ReplicatedGrainTester(typeof(LargeCollectionGrain)).GetGrain<ILargeCollectionGrain>("d");
 
         for (var seed = 0; seed < 5; seed++)
             Assert.Equal(200, await depot.CompareWithDotNet(seed, steps: 200));
     }
 
     [Theory]
-    [InlineData(nameof(IDepot.Tails))]
-    [InlineData(nameof(IDepot.Clear))]
-    [InlineData(nameof(IDepot.Delete))]
-    public void It_takes_as_many_steps_for_many_entries_as_for_few(string method)
+    [InlineData(nameof(ILargeCollectionGrain.Tails))]
+    [InlineData(nameof(ILargeCollectionGrain.Clear))]
+    [InlineData(nameof(ILargeCollectionGrain.Delete))]
+    public void Reading_the_end_clearing_and_deleting_cost_the_same_for_any_size(string method)
     {
-        Apply("a", nameof(IDepot.Fill), 1000, 100);
-        Apply("b", nameof(IDepot.Fill), 1000, 1500);
-        Apply("b", nameof(IDepot.Fill), 2500, 1500);
+        Apply("a", nameof(ILargeCollectionGrain.Fill), 1000, 100);
+        Apply("b", nameof(ILargeCollectionGrain.Fill), 1000, 1500);
+        Apply("b", nameof(ILargeCollectionGrain.Fill), 2500, 1500);
 
         var (few, many) = (Apply("a", method).Steps, Apply("b", method).Steps);
 
@@ -64,23 +64,28 @@ public sealed class LargeCollectionTests
     }
 
     [Fact]
-    public void The_last_entries_come_from_the_end()
+    public void The_last_entries_are_read_in_the_right_order()
     {
-        Apply("a", nameof(IDepot.Fill), 0, 100);
+        Apply("a", nameof(ILargeCollectionGrain.Fill), 0, 100);
 
-        Assert.Equal("[99,98,99,49,48,9,97,98,99,99,98]", Apply("a", nameof(IDepot.Tails)).Result);
+        Assert.Equal("[99,98,99,49,48,9,97,98,99,99,98]", Apply("a", nameof(ILargeCollectionGrain.Tails)).Result);
     }
 
     [Fact]
-    public void A_cleared_collection_is_filled_again_at_once_and_its_old_entries_go_in_steps()
+    public void A_cleared_collection_can_be_refilled_at_once_and_its_old_entries_are_purged_gradually()
     {
-        var grains = new ExecutedGrains(replicas: 3, new ServiceCollection(), typeof(Depot));
-        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Fill), 0, 1000));
-        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Clear)));
-        grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Fill), 5000, 3));
+        const int Entries = 1000;
+        const int OldRows = 4 * Entries; // the grain has four collections
+        var grains = new ExecutedGrains(replicas: 3, new ServiceCollection(), typeof(LargeCollectionGrain));
+        grains.Call(ExecutedGrains.CallOf<LargeCollectionGrain>(nameof(ILargeCollectionGrain.Fill), 0, Entries));
+        grains.Call(ExecutedGrains.CallOf<LargeCollectionGrain>(nameof(ILargeCollectionGrain.Clear)));
+        grains.Call(ExecutedGrains.CallOf<LargeCollectionGrain>(nameof(ILargeCollectionGrain.Fill), 5000, 3));
 
-        Assert.StartsWith("[5002,5001,5002,", $"{grains.Call(ExecutedGrains.CallOf<Depot>(nameof(IDepot.Tails)))}");
-        Assert.InRange(grains.Service.State.Count, 4000, 4100); // a batch without a poll purges nothing
+        Assert.StartsWith(
+            "[5002,5001,5002,",
+            $"{grains.Call(ExecutedGrains.CallOf<LargeCollectionGrain>(nameof(ILargeCollectionGrain.Tails)))}"
+        );
+        Assert.InRange(grains.Service.State.Count, OldRows, OldRows + 100); // a batch without a poll purges nothing
         var batches = 0;
         for (; grains.Clock.Next.Due != Instant.Never; batches++)
         {
@@ -94,7 +99,7 @@ public sealed class LargeCollectionTests
         Assert.InRange(batches, 3, 10);
         Assert.Empty(
             StoredStateCheck.FindLosses(
-                new([typeof(Depot)], new ServiceCollection().BuildServiceProvider()),
+                new([typeof(LargeCollectionGrain)], new ServiceCollection().BuildServiceProvider()),
                 grains.Service.State
             )
         );
@@ -103,9 +108,9 @@ public sealed class LargeCollectionTests
     [Fact]
     public void A_collection_can_be_cleared_while_the_state_is_full()
     {
-        Apply("a", nameof(IDepot.Fill), 0, 1000);
+        Apply("a", nameof(ILargeCollectionGrain.Fill), 0, 1000);
 
-        Apply("a", nameof(IDepot.Clear), isFull: true);
+        Apply("a", nameof(ILargeCollectionGrain.Clear), isFull: true);
 
         Assert.Empty(_service.Values.Keys(CollectionHeader.Entries));
     }
@@ -116,7 +121,7 @@ public sealed class LargeCollectionTests
     private (string Result, int Steps) Apply(string key, string method, bool isFull, params int[] arguments)
     {
         var call = new GrainCall(
-            "Depot",
+            "LargeCollectionGrain",
             key,
             method,
             [.. arguments.Select(static argument => JsonSerializer.SerializeToElement(argument))]
@@ -135,7 +140,7 @@ public sealed class LargeCollectionTests
 
 public readonly record struct Bin(string Aisle, int Number);
 
-public interface IDepot : IReplicatedGrain, IGrainWithStringKey
+public interface ILargeCollectionGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Fill(int from, int count);
 
@@ -149,12 +154,12 @@ public interface IDepot : IReplicatedGrain, IGrainWithStringKey
     Task<int> CompareWithDotNet(int seed, int steps);
 }
 
-public sealed class Depot(
+public sealed class LargeCollectionGrain(
     [FromKeyedServices("bins")] IDurableDictionary<Bin, int> bins,
     [FromKeyedServices("log")] IDurableList<int> log,
     [FromKeyedServices("queue")] IDurableQueue<int> queue,
     [FromKeyedServices("set")] IDurableSet<int> set
-) : ReplicatedGrain, IDepot
+) : ReplicatedGrain, ILargeCollectionGrain
 {
     public Task Fill(int from, int count)
     {
@@ -173,11 +178,11 @@ public sealed class Depot(
         Task.FromResult<int[]>([
             .. bins.Values.Reverse().Take(2),
             bins.Last().Value,
-            .. bins.Range(new("a", 10), new("a", 50)).Reverse().Take(2).Select(static one => one.Value),
+            .. bins.Range(new("a", 10), new("a", 50)).Reverse().Take(2).Select(static entry => entry.Value),
             set.Before(10).LastOrDefault(),
             .. log.TakeLast(3),
             queue.Last(),
-            set.Last(static one => one % 2 == 0),
+            set.Last(static number => number % 2 == 0),
         ]);
 
     public Task Clear()
@@ -205,10 +210,10 @@ public sealed class Depot(
             int[] some = [random.Next(4), random.Next(4), random.Next(4)];
             var isQueueEqual =
                 queue.TryDequeue(out var oldest) == plainQueue.TryDequeue(out var expected) && oldest == expected;
-            foreach (var one in some.Take(random.Next(3)))
+            foreach (var number in some.Take(random.Next(3)))
             {
-                queue.Enqueue(one);
-                plainQueue.Enqueue(one);
+                queue.Enqueue(number);
+                plainQueue.Enqueue(number);
             }
 
             var change = random.Next(4);
@@ -219,18 +224,18 @@ public sealed class Depot(
         return Task.FromResult(step);
     }
 
-    private static string Change(ISet<int> one, int change, int[] some)
+    private static string Change(ISet<int> target, int change, int[] some)
     {
         var before =
-            $"{one.IsSubsetOf(some)} {one.IsProperSubsetOf(some)} {one.IsSupersetOf(some)} {one.IsProperSupersetOf(some)} {one.SetEquals(some)} {one.Overlaps(some)}";
+            $"{target.IsSubsetOf(some)} {target.IsProperSubsetOf(some)} {target.IsSupersetOf(some)} {target.IsProperSupersetOf(some)} {target.SetEquals(some)} {target.Overlaps(some)}";
         if (change == 0)
-            one.UnionWith(some);
+            target.UnionWith(some);
         else if (change == 1)
-            one.ExceptWith(some);
+            target.ExceptWith(some);
         else if (change == 2)
-            one.IntersectWith(some);
+            target.IntersectWith(some);
         else
-            one.SymmetricExceptWith(some);
-        return $"{before} {one.Count}";
+            target.SymmetricExceptWith(some);
+        return $"{before} {target.Count}";
     }
 }

@@ -16,14 +16,14 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>Calls of grains have receipts, and grains have histories, for those who may read them.</summary>
-public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<LedgerTests.Office>
+public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixture<LedgerTests.LedgerFixture>
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
     public async Task A_call_has_a_receipt_whether_it_writes_reads_or_throws()
     {
-        var call = office.Ann.WithReceipt();
+        var call = fixture.Ann.WithReceipt();
         var deed = call.GetGrain<IDeed>("mill");
 
         await deed.Assign("Zoë + Ann");
@@ -37,8 +37,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
 
         async Task<string> ProveAsync()
         {
-            var entry = (await call.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).Entry;
-            Assert.Equal(office.Ann.Id, entry.Client);
+            var entry = (await call.GetReceiptAsync(Cancelled)).Verify(fixture.Ann.Cluster).Entry;
+            Assert.Equal(fixture.Ann.Id, entry.Client);
             return $"{entry.Call}";
         }
     }
@@ -51,11 +51,11 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     public async Task A_large_call_that_needs_no_right_has_a_receipt_with_its_digest(string template)
     {
         var operation = Encoding.UTF8.GetBytes(template.Replace("PAD", new('x', 100_000), StringComparison.Ordinal));
-        var call = office.Bob.WithReceipt();
+        var call = fixture.Bob.WithReceipt();
 
         await call.For(GrainCall.Service).SubmitAsync([operation], Cancelled);
 
-        var proven = (await call.GetReceiptAsync(Cancelled)).Verify(office.Bob.Cluster).Entry.Call!;
+        var proven = (await call.GetReceiptAsync(Cancelled)).Verify(fixture.Bob.Cluster).Entry.Call!;
         Assert.True(proven.IsAbridged);
         Assert.Equal(SHA256.HashData(operation), proven.Operation.ToArray());
         Assert.InRange(proven.Result.Data.Length, 1, 256);
@@ -66,7 +66,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     [Trait("Category", "Nightly")]
     public async Task A_caller_is_told_when_the_ledger_has_no_room_for_its_read_and_a_name_helps()
     {
-        await using var flooded = new Office();
+        await using var flooded = new LedgerFixture();
         await flooded.InitializeAsync();
         var call = flooded.Bob.WithReceipt();
         var deed = call.GetGrain<IDeed>("a");
@@ -92,12 +92,12 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     [Fact]
-    public Task A_silo_relays_signed_calls() => AssertRelaysAsync(new(office.Address, "/v1/relay"), "silo");
+    public Task A_silo_relays_signed_calls() => AssertRelaysAsync(new(fixture.Address, "/v1/relay"), "silo");
 
     [Fact]
     public async Task A_web_server_that_is_only_a_client_relays_signed_calls()
     {
-        await using var app = CreateWebServer(services => services.AddSingleton(office.Web));
+        await using var app = CreateWebServer(services => services.AddSingleton(fixture.Web));
         app.MapPbftRelay("/relay");
         await app.StartAsync(Cancelled);
 
@@ -105,7 +105,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     [Fact]
-    public async Task A_relay_says_that_it_lacks_a_client_or_a_ledger()
+    public async Task A_relay_reports_a_missing_client_or_ledger()
     {
         await using var withoutClient = CreateWebServer(static _ => { });
         Assert.Contains(
@@ -140,24 +140,24 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var relay = new HttpCallRelay(http, address);
         var server = await relay.GetIdAsync(Cancelled);
-        var user = new SigningClient(key, office.Ann.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
+        var user = new SigningClient(key, fixture.Ann.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
         var deed = user.GetGrain<IDeed>($"signed at {domain}");
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(deed.Owner);
         Assert.Contains($"403. The client {server} may relay no calls", unknown.Message);
-        await office.Auditor.SetRolesAsync(server, domain, [], Cancelled);
-        await office.Auditor.AllowUsersAsync(server, new(domain, []), Cancelled);
-        await office.Auditor.EnrollUserAsync(user.CreateConsent(domain), $"ada@{domain}", [], Cancelled);
+        await fixture.Auditor.SetRolesAsync(server, domain, [], Cancelled);
+        await fixture.Auditor.AllowUsersAsync(server, new(domain, []), Cancelled);
+        await fixture.Auditor.EnrollUserAsync(user.CreateConsent(domain), $"ada@{domain}", [], Cancelled);
 
         var owners = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => deed.Assign("ada")));
 
         Assert.Equal(Enumerable.Range(1, 8), owners.Order());
         var read = user.WithReceipt();
         await read.GetGrain<IDeed>($"signed at {domain}").Owner();
-        Assert.True((await read.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).Entry.Call!.SignedCall!.IsRead);
+        Assert.True((await read.GetReceiptAsync(Cancelled)).Verify(fixture.Ann.Cluster).Entry.Call!.SignedCall!.IsRead);
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
         Assert.Contains("400. The signed call is malformed", await RefusalOfAsync("{}"));
         Assert.Contains("413. A signed call", await RefusalOfAsync(new('e', SignedCall.MaxBytes + 1)));
-        await office.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
+        await fixture.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
 
         async Task<string> RefusalOfAsync(string token) =>
             (await Assert.ThrowsAsync<PbftConnectionException>(() => relay.SendAsync(token, Cancelled))).Message;
@@ -207,12 +207,12 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     public async Task A_history_has_each_call_that_changed_a_field_a_collection_or_a_large_state_once()
     {
         const string Key = "north/7";
-        var deed = office.Ann.GetGrain<IDeed>(Key);
+        var deed = fixture.Ann.GetGrain<IDeed>(Key);
 
         await deed.Assign("ann");
-        await office.Ann.GetGrain<IDeed>("north").Note("another grain");
+        await fixture.Ann.GetGrain<IDeed>("north").Note("another grain");
         await deed.Note("a collection");
-        await office.Ann.WithReceipt().GetGrain<IDeed>(Key).Owner();
+        await fixture.Ann.WithReceipt().GetGrain<IDeed>(Key).Owner();
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
         await deed.Survey(200_000, "a"); // a state of several parts
         await deed.Survey(200_000, "b");
@@ -227,95 +227,99 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
                 "Note(text: \"a collection\")",
                 "Assign(owner: \"ann\")",
             ],
-            (await HistoryAsync(office.Bob, "Deed", Key)).Select(static one =>
-                one.Call!.OperationText[$"Deed[\"{Key}\"].".Length..]
+            (await HistoryAsync(fixture.Bob, "Deed", Key)).Select(static entry =>
+                entry.Call!.OperationText[$"Deed[\"{Key}\"].".Length..]
             )
         );
     }
 
     [Fact]
-    public async Task A_nested_call_is_in_the_history_unless_it_was_taken_back()
+    public async Task A_nested_call_is_in_the_history_unless_it_was_rolled_back()
     {
-        var notary = office.Ann.GetGrain<INotary>("nested");
+        var notary = fixture.Ann.GetGrain<INotary>("nested");
 
         await notary.Convey("farm", "ann");
         await notary.Convey("farm", ""); // catches the deed's refusal
 
         Assert.Equal(
             """Notary["nested"].Convey(deed: "farm", owner: "ann")""",
-            Assert.Single(await HistoryAsync(office.Ann, "Deed", "farm")).Call!.OperationText
+            Assert.Single(await HistoryAsync(fixture.Ann, "Deed", "farm")).Call!.OperationText
         );
-        Assert.Equal(2, (await HistoryAsync(office.Auditor, "Notary", "nested")).Length);
+        Assert.Equal(2, (await HistoryAsync(fixture.Auditor, "Notary", "nested")).Length);
     }
 
     [Fact]
     public async Task A_reminder_is_in_the_history()
     {
-        var deed = office.Ann.GetGrain<IDeed>("lease");
+        var deed = fixture.Ann.GetGrain<IDeed>("lease");
 
         await deed.Lapse();
         await HostTests.EventuallyAsync(async () => await deed.Owner() == "nobody");
 
-        var newest = (await HistoryAsync(office.Bob, "Deed", "lease"))[0];
+        var newest = (await HistoryAsync(fixture.Bob, "Deed", "lease"))[0];
         Assert.StartsWith("Remind(", newest.Call!.OperationText, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_proof_shows_an_outsider_one_entry_with_only_the_selected_parts()
     {
-        await office.Ann.GetGrain<INotary>("proof").Convey("tower", "first owner");
-        await office.Ann.GetGrain<IDeed>("tower").Assign("second owner");
+        await fixture.Ann.GetGrain<INotary>("proof").Convey("tower", "first owner");
+        await fixture.Ann.GetGrain<IDeed>("tower").Assign("second owner");
 
-        var full = await office.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled);
-        var bare = await office.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.None, Cancelled);
+        var full = await fixture.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled);
+        var bare = await fixture.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.None, Cancelled);
 
-        var proven = Receipt.Verify($"{full}", office.Bob.Cluster);
+        var proven = Receipt.Verify($"{full}", fixture.Bob.Cluster);
         Assert.Equal($"{proven.Cluster}", Assert.Single(proven.History!.Entries).Cluster);
-        Assert.Contains($"Assign, from Notary/proof, signed by {office.Ann.Id}", $"{proven}", StringComparison.Ordinal);
+        Assert.Contains(
+            $"Assign, from Notary/proof, signed by {fixture.Ann.Id}",
+            $"{proven}",
+            StringComparison.Ordinal
+        );
         Assert.Contains("state.owner = \"first owner\"", $"{proven}", StringComparison.Ordinal);
         Assert.DoesNotContain("owner", Encoding.UTF8.GetString(bare.Body.Span), StringComparison.Ordinal);
-        Assert.Null((await office.Bob.GetReceiptAsync(full.Index, Cancelled)).Verify(office.Bob.Cluster).Entry.Call);
+        Assert.Null((await fixture.Bob.GetReceiptAsync(full.Index, Cancelled)).Verify(fixture.Bob.Cluster).Entry.Call);
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
-            office.Bob.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled)
+            fixture.Bob.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.Values, Cancelled)
         );
     }
 
     [Fact]
-    public async Task The_result_of_a_grain_method_never_passes_for_a_history()
+    public async Task The_result_of_a_grain_method_is_never_accepted_as_a_history()
     {
-        var call = office.Ann.WithReceipt();
+        var call = fixture.Ann.WithReceipt();
         await call.GetGrain<IDeed>("forged").ReadHistory();
 
-        Assert.Null((await call.GetReceiptAsync(Cancelled)).Verify(office.Ann.Cluster).History);
+        Assert.Null((await call.GetReceiptAsync(Cancelled)).Verify(fixture.Ann.Cluster).History);
     }
 
     [Fact]
     public async Task A_read_that_the_ledger_abridges_is_not_returned_as_a_proof()
     {
         var key = new string('k', 1000);
-        await office.Ann.GetGrain<IDeed>(key).Assign("ann");
+        await fixture.Ann.GetGrain<IDeed>(key).Assign("ann");
 
         await Assert.ThrowsAsync<PbftNoReceiptException>(() =>
-            office.Ann.GetHistoryProofAsync<IDeed>(key, 1, HistoryParts.None, Cancelled)
+            fixture.Ann.GetHistoryProofAsync<IDeed>(key, 1, HistoryParts.None, Cancelled)
         );
     }
 
     [Fact]
     public async Task A_private_call_is_shown_only_to_its_caller_and_to_the_roles_that_its_class_names()
     {
-        var call = office.Ann.WithReceipt();
+        var call = fixture.Ann.WithReceipt();
         await call.GetGrain<INotary>("private").Convey("villa", "ann");
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
-            HistoryAsync(office.Bob, "Notary", "private")
+            HistoryAsync(fixture.Bob, "Notary", "private")
         );
 
         Assert.Contains("[AllowRead(GrainData.History)]", refusal.Message, StringComparison.Ordinal);
-        foreach (var (reader, isShown) in new[] { (office.Ann, true), (office.Auditor, true), (office.Bob, false) })
+        foreach (var (reader, isShown) in new[] { (fixture.Ann, true), (fixture.Auditor, true), (fixture.Bob, false) })
         {
             var listed = Assert.Single(await HistoryAsync(reader, "Deed", "villa"));
             var proven = (await reader.GetReceiptAsync(listed.Index, Cancelled)).Verify(reader.Cluster).Entry;
-            Assert.Equal((call.LedgerIndex, office.Ann.Id), (proven.Index, proven.Client));
+            Assert.Equal((call.LedgerIndex, fixture.Ann.Id), (proven.Index, proven.Client));
             Assert.Equal((isShown, isShown), (listed.Call is not null, proven.Call is not null));
         }
     }
@@ -324,8 +328,8 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     [Trait("Category", "Long")]
     public async Task Over_http_a_call_has_a_receipt_and_the_operator_reads_every_history()
     {
-        using var http = new HttpClient { BaseAddress = office.Address, Timeout = SafetyNet.Limit };
-        await office.Ann.GetGrain<INotary>("http").Convey("barn", "ann");
+        using var http = new HttpClient { BaseAddress = fixture.Address, Timeout = SafetyNet.Limit };
+        await fixture.Ann.GetGrain<INotary>("http").Convey("barn", "ann");
         var refused = JsonElement.Parse("""{"grain":"Deed","key":"barn","call":"Assign","args":[""]}""");
 
         using var response = await http.PostAsJsonAsync("/v1/grains?receipt=true", refused, Cancelled);
@@ -333,7 +337,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         var history = await http.GetFromJsonAsync<JsonElement>("/v1/grains/Notary/history?key=http", Cancelled);
 
         var receipt = (await response.Content.ReadFromJsonAsync<JsonElement>(Cancelled)).GetProperty("receipt");
-        var proven = Receipt.Verify(receipt.GetString()!, office.Ann.Cluster).Entry.Call!;
+        var proven = Receipt.Verify(receipt.GetString()!, fixture.Ann.Cluster).Entry.Call!;
         Assert.Equal(
             ("Deed[\"barn\"].Assign(\"\")", ExecutionStatus.Rejected),
             (proven.OperationText, proven.Result.Status)
@@ -346,7 +350,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
         );
         Assert.Equal(
             """Notary["http"].Convey(deed: "barn", owner: "ann")""",
-            Receipt.Verify(call, office.Ann.Cluster).Entry.Call!.OperationText
+            Receipt.Verify(call, fixture.Ann.Cluster).Entry.Call!.OperationText
         );
 
         using var proof = await http.PostAsJsonAsync(
@@ -359,7 +363,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
             new { key = "http", number = 1 },
             Cancelled
         );
-        var page = Receipt.Verify(await proof.Content.ReadAsStringAsync(Cancelled), office.Ann.Cluster).History!;
+        var page = Receipt.Verify(await proof.Content.ReadAsStringAsync(Cancelled), fixture.Ann.Cluster).History!;
         Assert.Equal("Notary/http", Assert.Single(page.Entries).CallingGrain);
         Assert.Equal(HttpStatusCode.Forbidden, forbidden.StatusCode);
     }
@@ -380,7 +384,7 @@ public sealed class LedgerTests(LedgerTests.Office office) : IClassFixture<Ledge
     }
 
     /// <summary>A silo with a ledger, and three clients. Only the auditor has a role.</summary>
-    public sealed class Office : IAsyncLifetime
+    public sealed class LedgerFixture : IAsyncLifetime
     {
         private IHost _silo = null!;
 

@@ -7,47 +7,47 @@ public sealed class LimitTests
 {
     private const string OutOfMemory = "The call took more than 67108864 bytes of memory, so it was stopped.";
 
-    private readonly ReplicatedGrainTester _grains = new(typeof(Wild));
+    private readonly ReplicatedGrainTester _grains = new(typeof(UnboundedGrain));
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(nameof(IWild.Spin), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
-    [InlineData(nameof(IWild.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
-    [InlineData(nameof(IWild.Allocate), OutOfMemory)]
-    [InlineData(nameof(IWild.KeepCopies), OutOfMemory)]
-    [InlineData(nameof(IWild.Double), OutOfMemory)]
-    [InlineData(nameof(IWild.Pad), OutOfMemory)]
-    [InlineData(nameof(IWild.CountUp), OutOfMemory)]
-    [InlineData(nameof(IWild.Replace), OutOfMemory)]
-    [InlineData(nameof(IWild.Join), OutOfMemory)]
-    [InlineData(nameof(IWild.InsertOften), OutOfMemory)]
-    [InlineData(nameof(IWild.Wrap), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.Search), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.Broadcast), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.AppendForever), OutOfMemory)]
-    [InlineData(nameof(IWild.Answer), "The result takes more than 8388608 bytes.")]
-    [InlineData(nameof(IWild.PileUp), "The call nested more than 1000 queries, so it was stopped.")]
-    [InlineData(nameof(IWild.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]
-    [InlineData(nameof(IWild.FailInBackground), "Nobody waits for this.")]
+    [InlineData(nameof(IUnboundedGrain.Spin), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.SpinAndCatch), "The call went more than 250 methods deep, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.Recurse), "The call went more than 250 methods deep, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.Allocate), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.KeepCopies), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.DoubleString), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.Pad), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.CountUp), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.Replace), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.Join), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.InsertOften), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.NestWrappers), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.Search), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.Broadcast), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.AppendForever), OutOfMemory)]
+    [InlineData(nameof(IUnboundedGrain.ReturnHugeResult), "The result takes more than 8388608 bytes.")]
+    [InlineData(nameof(IUnboundedGrain.NestQueries), "The call nested more than 1000 queries, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.StackInLoop), "The call took more than 5000000 steps, so it was stopped.")]
+    [InlineData(nameof(IUnboundedGrain.FailInBackground), "Nobody waits for this.")]
     [InlineData(
-        nameof(IWild.CutEmoji),
-        "The state of Wild/a cannot be kept: WildState.counts has a key that is not valid Unicode, perhaps because a surrogate pair was cut."
+        nameof(IUnboundedGrain.CutSurrogatePair),
+        "The state of UnboundedGrain/a cannot be kept: UnboundedState.counts has a key that is not valid Unicode, perhaps because a surrogate pair was cut."
     )]
     [InlineData(
-        nameof(IWild.Stack),
+        nameof(IUnboundedGrain.AllocateOnStack),
         "The call took more than 1024 bytes on the stack at once, so it was stopped. Use an array."
     )]
-    [InlineData(nameof(IWild.CallYourself), "Grains called each other 32 times deep.")]
+    [InlineData(nameof(IUnboundedGrain.CallItself), "Grains called each other 32 times deep.")]
     [InlineData(
-        nameof(IWild.Wait),
-        "Wild.Wait waits for something outside. A replicated grain may only wait for other replicated grains."
+        nameof(IUnboundedGrain.WaitForOutside),
+        "UnboundedGrain.WaitForOutside waits for something outside. A replicated grain may only wait for other replicated grains."
     )]
-    [InlineData(nameof(IWild.Parse), "Wild.Parse failed with FormatException.")]
-    public void It_ends_as_an_error(string method, string error)
+    [InlineData(nameof(IUnboundedGrain.Parse), "UnboundedGrain.Parse failed with FormatException.")]
+    public void A_call_that_exceeds_a_limit_or_breaks_a_rule_fails_with_an_error(string method, string error)
     {
         var refusal = Assert.Throws<PbftOperationException>(() =>
-            _grains.Run(new(nameof(Wild), "a", method, []), isReadOnly: false)
+            _grains.Run(new(nameof(UnboundedGrain), "a", method, []), isReadOnly: false)
         );
 
         Assert.StartsWith(error, refusal.Message, StringComparison.Ordinal);
@@ -58,31 +58,31 @@ public sealed class LimitTests
     /// fit on the stack.
     /// </summary>
     [Fact]
-    public void Piled_up_queries_fit_on_the_stack() =>
-        _grains.Run(new(nameof(Wild), "few", nameof(IWild.PileUp), []), isReadOnly: false);
+    public void The_deepest_allowed_nesting_of_queries_fits_on_the_stack() =>
+        _grains.Run(new(nameof(UnboundedGrain), "few", nameof(IUnboundedGrain.NestQueries), []), isReadOnly: false);
 
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_state_can_have_several_megabytes_but_not_more()
     {
-        var wild = _grains.GetGrain<IWild>("a");
-        await GrowToFiveMillionAsync(wild);
-        Assert.Equal(5_000_000, await wild.Size());
+        var grain = _grains.GetGrain<IUnboundedGrain>("a");
+        await GrowToFiveMillionAsync(grain);
+        Assert.Equal(5_000_000, await grain.Size());
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => wild.Grow(4_000_000));
-        Assert.Equal("The state of Wild/a takes more than 8388608 bytes.", refusal.Message);
-        Assert.Equal(5_000_000, await wild.Size());
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Grow(4_000_000));
+        Assert.Equal("The state of UnboundedGrain/a takes more than 8388608 bytes.", refusal.Message);
+        Assert.Equal(5_000_000, await grain.Size());
     }
 
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task Two_large_states_cannot_change_in_one_transaction()
     {
-        await GrowToFiveMillionAsync(_grains.GetGrain<IWild>("a"));
-        await GrowToFiveMillionAsync(_grains.GetGrain<IWild>("b"));
+        await GrowToFiveMillionAsync(_grains.GetGrain<IUnboundedGrain>("a"));
+        await GrowToFiveMillionAsync(_grains.GetGrain<IUnboundedGrain>("b"));
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
-            _grains.GetGrain<IWild>("a").GrowWith("b")
+            _grains.GetGrain<IUnboundedGrain>("a").GrowWith("b")
         );
         Assert.Matches(
             @"^The call took more than 5000000 steps, so it was stopped\. Most of them went into reading and writing states",
@@ -91,14 +91,14 @@ public sealed class LimitTests
     }
 
     /// <summary>Grows a state in steps, because one call may not write that much.</summary>
-    private static async Task GrowToFiveMillionAsync(IWild wild)
+    private static async Task GrowToFiveMillionAsync(IUnboundedGrain grain)
     {
         for (var i = 0; i < 8; i++)
-            await wild.Grow(625_000);
+            await grain.Grow(625_000);
     }
 }
 
-public interface IWild : IReplicatedGrain, IGrainWithStringKey
+public interface IUnboundedGrain : IReplicatedGrain, IGrainWithStringKey
 {
     [Orleans.Concurrency.ReadOnly]
     Task Spin();
@@ -111,7 +111,7 @@ public interface IWild : IReplicatedGrain, IGrainWithStringKey
 
     Task KeepCopies();
 
-    Task Double();
+    Task DoubleString();
 
     Task Pad();
 
@@ -125,7 +125,7 @@ public interface IWild : IReplicatedGrain, IGrainWithStringKey
 
     Task Search();
 
-    Task Wrap();
+    Task NestWrappers();
 
     Task Broadcast();
 
@@ -133,21 +133,21 @@ public interface IWild : IReplicatedGrain, IGrainWithStringKey
 
     Task AppendForever();
 
-    Task<List<string>> Answer();
+    Task<List<string>> ReturnHugeResult();
 
-    Task PileUp();
+    Task NestQueries();
 
     Task StackInLoop();
 
     Task FailInBackground();
 
-    Task CutEmoji();
+    Task CutSurrogatePair();
 
-    Task Stack();
+    Task AllocateOnStack();
 
-    Task CallYourself();
+    Task CallItself();
 
-    Task Wait();
+    Task WaitForOutside();
 
     Task Parse();
 
@@ -159,7 +159,7 @@ public interface IWild : IReplicatedGrain, IGrainWithStringKey
     Task<int> Size();
 }
 
-public sealed class WildState
+public sealed class UnboundedState
 {
     public string Text { get; set; } = "";
 
@@ -167,7 +167,7 @@ public sealed class WildState
 }
 
 [Orleans.Concurrency.Reentrant]
-public sealed class Wild : ReplicatedGrain<WildState>, IWild
+public sealed class UnboundedGrain : ReplicatedGrain<UnboundedState>, IUnboundedGrain
 {
     public Task Spin()
     {
@@ -204,7 +204,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         return Task.CompletedTask;
     }
 
-    public Task Double()
+    public Task DoubleString()
     {
         var text = "12345678";
         for (var i = 0; i < 100; i++)
@@ -214,7 +214,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task Pad() => Task.FromResult("".PadLeft(int.MaxValue, 'x'));
 
-    public Task CountUp() => Task.FromResult(Enumerable.Range(0, int.MaxValue).Sum(static one => one % 2));
+    public Task CountUp() => Task.FromResult(Enumerable.Range(0, int.MaxValue).Sum(static number => number % 2));
 
 #pragma warning disable CA1307 // the test needs the overload that most people use
     public Task Replace() => Task.FromResult(new string('x', 100_000).Replace("x", new string('y', 100_000)));
@@ -224,7 +224,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
 
     public Task InsertOften() => Task.FromResult(new System.Text.StringBuilder().Insert(0, "ab", int.MaxValue).Length);
 
-    public Task Wrap()
+    public Task NestWrappers()
     {
         IList<int> list = [1];
         for (var i = 0; i < 1000; i++)
@@ -245,7 +245,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     {
         var text = new string('x', 250_000);
         for (var i = 0; i < 10_000; i++)
-            await GrainFactory.GetGrain<IWild>($"{i}").Receive(text);
+            await GrainFactory.GetGrain<IUnboundedGrain>($"{i}").Receive(text);
     }
 
     public Task Receive(string text)
@@ -261,9 +261,10 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
             text.Append(part);
     }
 
-    public Task<List<string>> Answer() => Task.FromResult(Enumerable.Repeat(new string('x', 100_000), 20_000).ToList());
+    public Task<List<string>> ReturnHugeResult() =>
+        Task.FromResult(Enumerable.Repeat(new string('x', 100_000), 20_000).ToList());
 
-    public Task PileUp()
+    public Task NestQueries()
     {
         IEnumerable<int> all = [1];
         for (var i = 0; i < (Key == "few" ? 999 : 200_000); i++)
@@ -295,7 +296,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         return Task.CompletedTask;
     }
 
-    public Task CutEmoji()
+    public Task CutSurrogatePair()
     {
         State.Counts = new()
         {
@@ -306,16 +307,16 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
         return Task.CompletedTask;
     }
 
-    public Task Stack()
+    public Task AllocateOnStack()
     {
         Span<byte> bytes = stackalloc byte[Math.Abs(Key.Length) * 100_000];
         return Task.FromResult(bytes.Length);
     }
 
-    public Task CallYourself() => GrainFactory.GetGrain<IWild>("a").CallYourself();
+    public Task CallItself() => GrainFactory.GetGrain<IUnboundedGrain>("a").CallItself();
 
     [Trusted] // bypasses the build-time check, to test the check at run time
-    public async Task Wait() => await new TaskCompletionSource().Task;
+    public async Task WaitForOutside() => await new TaskCompletionSource().Task;
 
     public Task Parse() => Task.FromResult(int.Parse(Key, System.Globalization.CultureInfo.InvariantCulture));
 
@@ -328,7 +329,7 @@ public sealed class Wild : ReplicatedGrain<WildState>, IWild
     public async Task GrowWith(string other)
     {
         await Grow(1);
-        await GrainFactory.GetGrain<IWild>(other).Grow(1);
+        await GrainFactory.GetGrain<IUnboundedGrain>(other).Grow(1);
     }
 
     public Task<int> Size() => Task.FromResult(State.Text.Length);

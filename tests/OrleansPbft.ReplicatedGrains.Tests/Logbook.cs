@@ -27,7 +27,7 @@ public interface ILogbook : IReplicatedGrain, IGrainWithStringKey
 
     Task CancelReminder(string line);
 
-    /// <summary>Inserts lines of 100 random letters.</summary>
+    /// <summary>Inserts lines of <see cref="Logbook.LettersInLine"/> random letters.</summary>
     Task Insert(int index, int count);
 
     Task Remove(int index, int count);
@@ -42,13 +42,15 @@ public interface ILogbook : IReplicatedGrain, IGrainWithStringKey
 public sealed record LogbookRequest(string Line) : IOutboxRequest<int>;
 
 /// <summary>
-/// A grain whose key says how it misbehaves when it adds a line. A key that begins with "fickle" also stores its
+/// A grain whose key says how it misbehaves when it adds a line. A key that begins with "differing" also stores its
 /// machine's clock, "huge" writes more than a call may, and "large" writes more than half of that.
 /// </summary>
 [Trusted]
 [AllowRead(GrainData.Events)]
 public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook, IRemindable
 {
+    public const int LettersInLine = 100;
+
     private readonly List<string> _lines = [];
 
     [System.Diagnostics.CodeAnalysis.SuppressMessage("Style", "IDE0052", Justification = "The field is stored.")]
@@ -59,7 +61,7 @@ public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook
         _lines.Add(line);
         _extra += Key.Split(' ')[0] switch
         {
-            "fickle" => $"clock {machineClock()}",
+            "differing" => $"clock {machineClock()}",
             "huge" => new('x', 800_000),
             "large" => new('x', 500_000),
             _ => "",
@@ -91,7 +93,7 @@ public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook
     public Task Insert(int index, int count)
     {
         var random = new Random(_lines.Count);
-        var letters = new char[100];
+        var letters = new char[LettersInLine];
         List<string> lines = [];
         while (lines.Count < count)
         {
@@ -148,7 +150,9 @@ internal sealed class MachineClock
 /// <summary>Three replicas with logbooks.</summary>
 public abstract class LogbookRig
 {
-    private protected LogbookRig() => Grains = new(replicas: 3, Clock.AddTo(new ServiceCollection()), typeof(Logbook));
+    private protected const int Replicas = 3;
+
+    private protected LogbookRig() => Grains = new(Replicas, Clock.AddTo(new ServiceCollection()), typeof(Logbook));
 
     private protected MachineClock Clock { get; } = new();
 

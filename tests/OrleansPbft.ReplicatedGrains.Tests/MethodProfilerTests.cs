@@ -6,7 +6,7 @@ using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
-/// Checks what docs/guides/slow-grains.md says is counted. Three replicas try each call of a logbook.
+/// Checks what docs/reference/diagnosis.md says is counted. Three replicas try each call of a logbook.
 /// </summary>
 public sealed class MethodProfilerTests : LogbookRig
 {
@@ -17,21 +17,23 @@ public sealed class MethodProfilerTests : LogbookRig
     [InlineData(true)]
     public void The_cost_of_a_nested_call_counts_only_for_the_called_method(bool fails)
     {
-        var (light, heavy) = (Run(rounds: 0), Run(rounds: 10_000));
+        const int Rounds = 10_000;
+        const int Iterations = 2 * Rounds; // the lowest level is called twice, and an iteration is one step
+        var (light, heavy) = (Run(rounds: 0), Run(Rounds));
 
         Assert.Equal(["Ordered", "Nested", "Nested"], heavy.Select(static totals => totals.Kind));
         Assert.Equal([1L, 2L, 2L], heavy.Select(static totals => totals.Calls));
         Assert.InRange(heavy[0].Steps - light[0].Steps, 0, 10); // the larger argument may take a few steps
         Assert.InRange(heavy[1].Steps - light[1].Steps, 0, 10);
-        Assert.InRange(heavy[2].Steps - light[2].Steps, 20_000, 40_000);
+        Assert.InRange(heavy[2].Steps - light[2].Steps, Iterations, 2 * Iterations); // with storing the letters
         Assert.Equal(light[0].BytesWritten, heavy[0].BytesWritten);
         Assert.Equal(light[1].BytesWritten, heavy[1].BytesWritten);
-        Assert.Equal(fails, heavy[2].BytesWritten < 20_000);
+        Assert.Equal(fails, heavy[2].BytesWritten < Iterations); // each iteration stores one letter
 
         MethodTotals[] Run(int rounds)
         {
-            var grains = new ExecutedGrains(typeof(Contractor));
-            var call = ExecutedGrains.CallOf<Contractor>(nameof(IContractor.Begin), rounds, fails);
+            var grains = new ExecutedGrains(typeof(NestedCallGrain));
+            var call = ExecutedGrains.CallOf<NestedCallGrain>(nameof(INestedCallGrain.Begin), rounds, fails);
             var began = Stopwatch.GetTimestamp();
             grains.Call(call);
             var methods = grains.Profiler.Snapshot().Methods;
@@ -44,11 +46,13 @@ public sealed class MethodProfilerTests : LogbookRig
     [Fact]
     public void A_changed_state_counts_in_full_and_an_unchanged_state_counts_nothing()
     {
-        Call("a", nameof(ILogbook.Insert), 0, 100);
+        const int Lines = 100;
+        const int Bytes = Replicas * Lines * Logbook.LettersInLine; // the replicas share one profiler
+        Call("a", nameof(ILogbook.Insert), 0, Lines);
         Call("a", nameof(ILogbook.Note), "x");
         Call("a", nameof(ILogbook.Remove), 0, 0);
 
-        Assert.InRange(TotalsOf("Note").BytesWritten, 3 * 10_000, 3 * 11_000);
+        Assert.InRange(TotalsOf("Note").BytesWritten, Bytes, Bytes * 1.1); // with the lengths of the lines
         Assert.Equal(0, TotalsOf("Remove").BytesWritten);
     }
 
@@ -63,9 +67,12 @@ public sealed class MethodProfilerTests : LogbookRig
     }
 
     [Fact]
-    public void A_discarded_trial_counts()
+    public void A_discarded_trial_is_counted()
     {
-        Assert.Equal(ExecutionStatus.NotAgreed, Grains.Submit(ExecutedGrains.Authority, Note("fickle", "x"))[0].Status);
+        Assert.Equal(
+            ExecutionStatus.NotAgreed,
+            Grains.Submit(ExecutedGrains.Authority, Note("differing", "x"))[0].Status
+        );
 
         Assert.Equal(3, TotalsOf("Note").Calls);
         Assert.True(TotalsOf("Note").BytesWritten > 0);
@@ -108,7 +115,7 @@ public sealed class MethodProfilerTests : LogbookRig
     }
 
     [Fact]
-    public void A_client_cannot_add_a_name()
+    public void A_client_cannot_add_method_names_to_the_profile()
     {
         var call = CallOf("a", nameof(ILogbook.Note), "x");
         Grains.Call(call);
@@ -120,7 +127,7 @@ public sealed class MethodProfilerTests : LogbookRig
     }
 
     [Fact]
-    public void Threads_lose_no_call()
+    public void Calls_from_concurrent_threads_are_all_counted()
     {
         Parallel.For(0, 500_000, _ => RecordNote());
 
@@ -144,17 +151,22 @@ public sealed class MethodProfilerTests : LogbookRig
     [Fact]
     public async Task A_silo_publishes_the_totals_as_metrics()
     {
-        using var silo = await HostTests.StartAsync(typeof(Kettle));
-        await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);
-        // A slower replica may still run Fill, so the exact values are checked with a method that never runs.
+        using var silo = await HostTests.StartAsync(typeof(CounterGrain));
+        await silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("shared").Add(2);
+        // A slower replica may still run Add, so the exact values are checked with a method that never runs.
         silo.Services.GetRequiredService<GrainClasses>()
-            .Profiler.Record(new("Kettle", "a"), "Boil", InvocationKind.Nested, new(2 * Stopwatch.Frequency, 3, 4));
+            .Profiler.Record(
+                new("CounterGrain", "a"),
+                "ScheduleReminder",
+                InvocationKind.Nested,
+                new(2 * Stopwatch.Frequency, 3, 4)
+            );
 
-        Assert.True(Measure<long>("calls", "Kettle.Fill", "Ordered") >= 2); // f + 1 replicas have endorsed the call
-        Assert.Equal(1, Measure<long>("calls", "Kettle.Boil", "Nested"));
-        Assert.Equal(2, Measure<double>("time", "Kettle.Boil", "Nested"));
-        Assert.Equal(3, Measure<long>("steps", "Kettle.Boil", "Nested"));
-        Assert.Equal(4, Measure<long>("written", "Kettle.Boil", "Nested"));
+        Assert.True(Measure<long>("calls", "CounterGrain.Add", "Ordered") >= 2); // f + 1 replicas have endorsed the call
+        Assert.Equal(1, Measure<long>("calls", "CounterGrain.ScheduleReminder", "Nested"));
+        Assert.Equal(2, Measure<double>("time", "CounterGrain.ScheduleReminder", "Nested"));
+        Assert.Equal(3, Measure<long>("steps", "CounterGrain.ScheduleReminder", "Nested"));
+        Assert.Equal(4, Measure<long>("written", "CounterGrain.ScheduleReminder", "Nested"));
         await silo.StopAsync(TestContext.Current.CancellationToken);
 
         T Measure<T>(string name, string method, string kind)
@@ -174,7 +186,7 @@ public sealed class MethodProfilerTests : LogbookRig
     private void RecordNote() =>
         Grains.Profiler.Record(new("Logbook", "a"), "Note", InvocationKind.Ordered, new(1, 2, 3));
 
-    public interface IContractor : IReplicatedGrain, IGrainWithStringKey
+    public interface INestedCallGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Begin(int rounds, bool fails);
 
@@ -184,21 +196,21 @@ public sealed class MethodProfilerTests : LogbookRig
     }
 
     /// <summary>Passes a job down two levels of grains, twice. Only the lowest level works.</summary>
-    public sealed class Contractor : ReplicatedGrain, IContractor
+    public sealed class NestedCallGrain : ReplicatedGrain, INestedCallGrain
     {
         private readonly List<string> _products = [];
 
         public async Task Begin(int rounds, bool fails)
         {
-            await GrainFactory.GetGrain<IContractor>("b").Forward(rounds, fails);
-            await GrainFactory.GetGrain<IContractor>("c").Forward(rounds, fails);
+            await GrainFactory.GetGrain<INestedCallGrain>("b").Forward(rounds, fails);
+            await GrainFactory.GetGrain<INestedCallGrain>("c").Forward(rounds, fails);
         }
 
         public async Task<bool> Forward(int rounds, bool fails)
         {
             try
             {
-                await GrainFactory.GetGrain<IContractor>($"under {Key}").Work(rounds, fails);
+                await GrainFactory.GetGrain<INestedCallGrain>($"under {Key}").Work(rounds, fails);
                 return true;
             }
             catch (InvalidOperationException)

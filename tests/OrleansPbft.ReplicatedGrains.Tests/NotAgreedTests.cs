@@ -14,29 +14,29 @@ public sealed class NotAgreedTests : LogbookRig
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void The_other_requests_of_its_batch_are_executed_once()
+    public void The_other_requests_in_the_batch_of_a_differing_call_are_executed_once()
     {
         var before = Grains.RequestOf(new(2), Note("a", "before"));
-        var differing = Grains.RequestOf(new(3), Note("fickle", "lost"));
+        var differing = Grains.RequestOf(new(3), Note("differing", "lost"));
         var after = Grains.RequestOf(new(4), Note("a", "after"));
 
         Assert.Equal(["1", "NotAgreed: ", ""], Execute());
         Clock.IsStopped = true; // the failure is final, although the replicas would now agree
         Assert.Equal(["1", "NotAgreed: ", "2"], Execute());
 
-        Assert.Equal(("before after", ""), (Read("a"), Read("fickle")));
+        Assert.Equal(("before after", ""), (Read("a"), Read("differing")));
 
         IEnumerable<string> Execute() =>
             Grains.Execute(before, differing, after).Select(static results => string.Join(' ', results));
     }
 
     [Fact]
-    public void In_a_bundle_the_calls_before_it_count_and_it_leaves_no_id()
+    public void A_differing_call_leaves_no_id_and_the_earlier_calls_of_its_bundle_take_effect()
     {
         byte[][] bundle =
         [
             Note("a", "first"),
-            (CallOf("fickle", nameof(ILogbook.Note), "once") with { Id = "1" }).Encode(),
+            (CallOf("differing", nameof(ILogbook.Note), "once") with { Id = "1" }).Encode(),
             Note("a", "last"),
         ];
 
@@ -44,18 +44,18 @@ public sealed class NotAgreedTests : LogbookRig
             ["1", "NotAgreed: ", "NotExecuted: "],
             Grains.Submit(new(2), bundle).Select(static result => $"{result}")
         );
-        Assert.Equal(("first", ""), (Read("a"), Read("fickle")));
+        Assert.Equal(("first", ""), (Read("a"), Read("differing")));
 
         Clock.IsStopped = true;
         Grains.Submit(new(2), bundle[1..]);
         Grains.Submit(new(2), bundle[1]);
-        Assert.Equal(("first last", "once"), (Read("a"), Read("fickle")));
+        Assert.Equal(("first last", "once"), (Read("a"), Read("differing")));
     }
 
     [Fact]
-    public void In_a_poll_the_items_before_it_count_and_after_one_failure_it_keeps_its_place()
+    public void A_differing_item_keeps_its_place_after_one_failure_and_earlier_items_of_the_poll_take_effect()
     {
-        foreach (var (key, line) in new[] { ("a", "1"), ("fickle", "2"), ("fickle", "3") })
+        foreach (var (key, line) in new[] { ("a", "1"), ("differing", "2"), ("differing", "3") })
             Call("sender", nameof(ILogbook.Send), key, line);
 
         Assert.Equal(["true", "NotAgreed: ", "NotExecuted: "], Grains.Poll()[..3].Select(static result => $"{result}"));
@@ -63,7 +63,7 @@ public sealed class NotAgreedTests : LogbookRig
 
         Clock.IsStopped = true;
         Grains.Poll();
-        Assert.Equal(("1", "2 3"), (Read("a"), Read("fickle")));
+        Assert.Equal(("1", "2 3"), (Read("a"), Read("differing")));
         Assert.Empty(Grains.Service.Values.Keys(FairQueue.Prefix));
     }
 
@@ -74,43 +74,43 @@ public sealed class NotAgreedTests : LogbookRig
     [InlineData("callback")]
     public void Work_that_differs_is_postponed_alone_and_runs_once_when_the_replicas_agree(string kind)
     {
-        foreach (var key in new[] { "a", "b", "fickle", "c", "d" })
+        foreach (var key in new[] { "a", "b", "differing", "c", "d" })
             Schedule(key, kind);
 
         RunScheduledAfter(seconds: 2);
 
         Assert.All(["a", "b", "c", "d"], key => Assert.Equal(kind, Read(key)));
-        Assert.Equal([("fickle", 1)], Scheduled.Select(static work => (work.Key, work.Postponements)));
+        Assert.Equal([("differing", 1)], Scheduled.Select(static work => (work.Key, work.Postponements)));
         Assert.Empty(Grains.Service.Waiting);
         Assert.InRange(Enumerable.Range(0, 40).Sum(_ => RunScheduledAfter(seconds: 1)), 4, 5); // the delay doubles
-        Assert.Equal("", Read("fickle"));
+        Assert.Equal("", Read("differing"));
 
         Clock.IsStopped = true;
         RunScheduledAfter(seconds: 100);
-        Assert.Equal(kind, Read("fickle"));
+        Assert.Equal(kind, Read("differing"));
         Assert.Empty(Scheduled);
     }
 
     [Fact]
     public void A_subscriber_that_differs_does_not_keep_or_repeat_the_item_of_later_subscribers()
     {
-        foreach (var key in new[] { "a", "fickle", "z" })
+        foreach (var key in new[] { "a", "differing", "z" })
             Call(key, nameof(ILogbook.Follow), "source");
         Call("source", nameof(ILogbook.NoteLater), "item", "news");
 
         Grains.RunScheduled();
-        Assert.Equal(["news", "", "news"], [Read("a"), Read("fickle"), Read("z")]);
+        Assert.Equal(["news", "", "news"], [Read("a"), Read("differing"), Read("z")]);
 
         Clock.IsStopped = true;
         RunScheduledAfter(seconds: 2);
-        Assert.Equal(["news", "news", "news"], [Read("a"), Read("fickle"), Read("z")]);
+        Assert.Equal(["news", "news", "news"], [Read("a"), Read("differing"), Read("z")]);
     }
 
     [Fact]
     public void Postponed_work_and_regular_work_take_turns()
     {
         for (var i = 0; i < 20; i++)
-            Schedule("fickle", "call");
+            Schedule("differing", "call");
         Grains.RunScheduled();
         Grains.Now = Grains.Now.Plus(TimeSpan.FromSeconds(10));
         for (var i = 0; i < 20; i++)
@@ -127,7 +127,7 @@ public sealed class NotAgreedTests : LogbookRig
     public void A_call_waits_few_polls_behind_many_differing_calls_of_its_sender_and_reports_name_those_calls()
     {
         for (var i = 0; i < 200; i++)
-            Call("sender", nameof(ILogbook.Send), "fickle", "call");
+            Call("sender", nameof(ILogbook.Send), "differing", "call");
         Grains.Call(CallOf("sender", nameof(ILogbook.Send), "a", "call"), new(3));
 
         for (var i = 0; i < 12; i++)
@@ -136,7 +136,7 @@ public sealed class NotAgreedTests : LogbookRig
         Assert.Equal("call", Read("a"));
         Assert.Equal(200, Scheduled.Count());
         Assert.Contains(
-            "Logbook/fickle.NoteOneWay",
+            "Logbook/differing.NoteOneWay",
             Grains.Service.Describe(GrainCall.Remind.Encode()),
             StringComparison.Ordinal
         );
@@ -150,19 +150,19 @@ public sealed class NotAgreedTests : LogbookRig
 
         for (var i = 0; i < 3; i++)
         {
-            Assert.Equal(ExecutionStatus.NotExecuted, Grains.Submit(new(2), Note("fickle", "x"), Poll)[1].Status);
-            Assert.Equal(ExecutionStatus.NotAgreed, Grains.Submit(new(2), Note("fickle", "x"))[0].Status);
+            Assert.Equal(ExecutionStatus.NotExecuted, Grains.Submit(new(2), Note("differing", "x"), Poll)[1].Status);
+            Assert.Equal(ExecutionStatus.NotAgreed, Grains.Submit(new(2), Note("differing", "x"))[0].Status);
         }
 
         Assert.Equal(before, Grains.Service.State.Root);
-        Grains.Submit(new(2), Poll, Note("fickle", "x"));
+        Grains.Submit(new(2), Poll, Note("differing", "x"));
         Assert.Equal("call", Read("a"));
     }
 
     [Fact]
     public void Work_is_no_longer_a_suspect_once_the_replicas_agree_that_it_throws()
     {
-        Call("fickle", nameof(ILogbook.NoteLater), "reminder", "throw");
+        Call("differing", nameof(ILogbook.NoteLater), "reminder", "throw");
         Grains.RunScheduled();
         Assert.Equal(1, Assert.Single(Scheduled).Postponements);
 
@@ -175,44 +175,44 @@ public sealed class NotAgreedTests : LogbookRig
     [Fact]
     public void A_postponed_reminder_can_be_cancelled()
     {
-        Schedule("fickle", "reminder");
+        Schedule("differing", "reminder");
         Grains.RunScheduled();
 
-        Call("fickle", nameof(ILogbook.CancelReminder), "reminder");
+        Call("differing", nameof(ILogbook.CancelReminder), "reminder");
 
         Assert.Empty(Scheduled);
     }
 
     [Fact]
-    public async Task The_tester_says_what_differed_and_goes_on_without_the_call()
+    public async Task The_tester_reports_the_difference_and_continues_without_the_call()
     {
         var tester = new ReplicatedGrainTester(
             Clock.AddTo(new ServiceCollection()).BuildServiceProvider(),
             typeof(Logbook)
         );
-        var (fickle, steady) = (tester.GetGrain<ILogbook>("fickle"), tester.GetGrain<ILogbook>("a"));
+        var (differing, steady) = (tester.GetGrain<ILogbook>("differing"), tester.GetGrain<ILogbook>("a"));
 
         Assert.Matches(
-            "on Logbook/fickle.Note: Logbook/fickle has '.*clock 1.*' here and '.*clock 2.*' there",
-            (await Assert.ThrowsAsync<ReplicasDisagreeException>(() => fickle.Note("lost"))).Message
+            "on Logbook/differing.Note: Logbook/differing has '.*clock 1.*' here and '.*clock 2.*' there",
+            (await Assert.ThrowsAsync<ReplicasDisagreeException>(() => differing.Note("lost"))).Message
         );
         Assert.Matches(
             "on Logbook/a.ReadClock: one answers 3, and the other 4",
             (await Assert.ThrowsAsync<ReplicasDisagreeException>(steady.ReadClock)).Message
         );
-        await fickle.NoteLater("call", "postponed");
+        await differing.NoteLater("call", "postponed");
         await steady.NoteLater("call", "kept");
         Assert.Matches(
-            "on Logbook/fickle.NoteOneWay: ",
+            "on Logbook/differing.NoteOneWay: ",
             Assert.Throws<ReplicasDisagreeException>(tester.RunReminders).Message
         );
 
-        Assert.Equal(("", "kept"), (await fickle.Read(), await steady.Read()));
+        Assert.Equal(("", "kept"), (await differing.Read(), await steady.Read()));
     }
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task In_a_cluster_it_fails_alone_and_by_name_on_every_path()
+    public async Task In_a_cluster_a_differing_call_fails_alone_and_is_named_on_every_path()
     {
         using var key = KeyPair.Create();
         var builder = HostTests.Builder(1);
@@ -261,10 +261,10 @@ public sealed class NotAgreedTests : LogbookRig
         Assert.All(await Task.WhenAll(reads), static text => Assert.Equal("line", text));
 
         // The silo's own polls get past work that differs.
-        await client.GetGrain<ILogbook>("fickle").NoteLater("call", "postponed");
+        await client.GetGrain<ILogbook>("differing").NoteLater("call", "postponed");
         await logbook.NoteLater("call", "later");
         await HostTests.EventuallyAsync(async () => await logbook.Read() == "line later");
-        Assert.Equal("", await client.GetGrain<ILogbook>("fickle").Read());
+        Assert.Equal("", await client.GetGrain<ILogbook>("differing").Read());
     }
 
     /// <summary>Makes concurrent calls, which share requests. Each good call must be executed exactly once.</summary>
@@ -272,11 +272,11 @@ public sealed class NotAgreedTests : LogbookRig
     {
         Task<int>[] calls =
         [
-            .. Enumerable.Range(0, 16).Select(i => getLogbook(i is 5 or 11 ? "fickle" : name).Note("x")),
+            .. Enumerable.Range(0, 16).Select(i => getLogbook(i is 5 or 11 ? "differing" : name).Note("x")),
         ];
 
-        await AssertNotAgreedAsync(calls[5], "Logbook/fickle.Note");
-        await AssertNotAgreedAsync(calls[11], "Logbook/fickle.Note");
+        await AssertNotAgreedAsync(calls[5], "Logbook/differing.Note");
+        await AssertNotAgreedAsync(calls[11], "Logbook/differing.Note");
         Assert.Equal(
             Enumerable.Range(1, 14),
             (await Task.WhenAll(calls.Where(static (_, i) => i is not (5 or 11)))).Order()

@@ -8,7 +8,7 @@ public sealed class ObserverDispatcherTests
     [Fact]
     public async Task A_silo_whose_key_is_no_longer_listed_keeps_asking_and_reports_no_missed_calls()
     {
-        var client = new RemovedClient(new ReplicatedGrainTester(typeof(Larder)));
+        var client = new RemovedClient(new ReplicatedGrainTester(typeof(ProjectedGrain)));
         var dispatcher = new ObserverDispatcher(client, log: null, orleans: new(services: null!));
 
         await dispatcher.ListenAsync();

@@ -7,46 +7,46 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class ObserverManagerTests
 {
-    private readonly ReplicatedGrainTester _tester = new(typeof(Intercom));
+    private readonly ReplicatedGrainTester _tester = new(typeof(ObserverManagerGrain));
     private readonly IGrainFactory _grains;
-    private readonly IIntercom _intercom;
+    private readonly IObserverManagerGrain _grain;
 
     public ObserverManagerTests()
     {
         _grains = _tester.GetGrainFactory();
-        _intercom = _grains.GetGrain<IIntercom>("hall");
+        _grain = _grains.GetGrain<IObserverManagerGrain>("a");
     }
 
     [Fact]
     public async Task A_subscription_lasts_until_it_expires_by_the_agreed_time()
     {
         var (ada, bob) = (new Listener(_grains), new Listener(_grains));
-        await _intercom.Subscribe(ada.Reference);
-        await _intercom.Subscribe(bob.Reference);
+        await _grain.Subscribe(ada.Reference);
+        await _grain.Subscribe(bob.Reference);
 
         _tester.Time += TimeSpan.FromMinutes(4);
-        await _intercom.Subscribe(ada.Reference);
-        await _intercom.Announce("both");
+        await _grain.Subscribe(ada.Reference);
+        await _grain.Announce("both");
         _tester.Time += TimeSpan.FromMinutes(2);
-        await _intercom.Announce("renewed");
-        Assert.Equal(1, await _intercom.Count());
-        await _intercom.Subscribe(bob.Reference);
-        await _intercom.Announce("back");
+        await _grain.Announce("renewed");
+        Assert.Equal(1, await _grain.Count());
+        await _grain.Subscribe(bob.Reference);
+        await _grain.Announce("back");
 
         await ada.ExpectAsync("both", "renewed", "back");
         await bob.ExpectAsync("both", "back");
     }
 
     [Fact]
-    public async Task A_notification_that_is_too_large_fails_the_call_and_removes_nobody()
+    public async Task A_notification_that_is_too_large_fails_the_call_and_removes_no_observer()
     {
         var ada = new Listener(_grains);
-        await _intercom.Subscribe(ada.Reference);
+        await _grain.Subscribe(ada.Reference);
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
-            _intercom.Announce(new('x', EventLog.MaxEventBytes))
+            _grain.Announce(new('x', EventLog.MaxEventBytes))
         );
-        await _intercom.Announce("short");
+        await _grain.Announce("short");
 
         Assert.Contains($"{EventLog.MaxEventBytes}", refusal.Message, StringComparison.Ordinal);
         await ada.ExpectAsync("short");
@@ -55,12 +55,12 @@ public sealed class ObserverManagerTests
     [Fact]
     public async Task Subscriptions_survive_an_export_in_the_documented_form()
     {
-        await _intercom.Subscribe(new Listener(_grains).Reference);
-        var (export, imported) = (_tester.Export(), new ReplicatedGrainTester(typeof(Intercom)));
+        await _grain.Subscribe(new Listener(_grains).Reference);
+        var (export, imported) = (_tester.Export(), new ReplicatedGrainTester(typeof(ObserverManagerGrain)));
 
         imported.Import(export);
 
-        Assert.Equal(1, await imported.GetGrain<IIntercom>("hall").Count());
+        Assert.Equal(1, await imported.GetGrain<IObserverManagerGrain>("a").Count());
         Assert.Matches(
             """{"subscriptions":{("[^"]+"):{"observer":\1,"renewed":"2026-[^"]+Z"}},"expirationDuration":"00:05:00"}""",
             export
@@ -94,49 +94,49 @@ public sealed class ObserverManagerTests
         void Announce() => _ = manager.Notify(static observer => Task.FromException(new FormatException()));
     }
 
-    private sealed class Listener : IResident
+    private sealed class Listener : IMessageObserver
     {
         private readonly Channel<string> _heard = Channel.CreateUnbounded<string>();
 
-        public Listener(IGrainFactory grains) => Reference = grains.CreateObjectReference<IResident>(this);
+        public Listener(IGrainFactory grains) => Reference = grains.CreateObjectReference<IMessageObserver>(this);
 
-        public IResident Reference { get; }
+        public IMessageObserver Reference { get; }
 
-        public Task OnRing(string visitor) => _heard.Writer.WriteAsync(visitor).AsTask();
+        public Task OnMessage(string message) => _heard.Writer.WriteAsync(message).AsTask();
 
-        public async Task ExpectAsync(params string[] visitors)
+        public async Task ExpectAsync(params string[] messages)
         {
-            foreach (var visitor in visitors)
-                Assert.Equal(visitor, await _heard.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime());
+            foreach (var message in messages)
+                Assert.Equal(message, await _heard.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime());
         }
     }
 }
 
-public interface IIntercom : IReplicatedGrain, IGrainWithStringKey
+public interface IObserverManagerGrain : IReplicatedGrain, IGrainWithStringKey
 {
-    Task Subscribe(IResident resident);
+    Task Subscribe(IMessageObserver observer);
 
-    Task Announce(string visitor);
+    Task Announce(string message);
 
     [ReadOnly]
     Task<int> Count();
 }
 
-public sealed class Intercom : ReplicatedGrain, IIntercom
+public sealed class ObserverManagerGrain : ReplicatedGrain, IObserverManagerGrain
 {
-    private readonly ReplicatedObserverManager<IResident> _residents = new(TimeSpan.FromMinutes(5));
+    private readonly ReplicatedObserverManager<IMessageObserver> _observers = new(TimeSpan.FromMinutes(5));
 
-    public Task Subscribe(IResident resident)
+    public Task Subscribe(IMessageObserver observer)
     {
-        _residents.Subscribe(resident, resident);
+        _observers.Subscribe(observer, observer);
         return Task.CompletedTask;
     }
 
-    public Task Announce(string visitor)
+    public Task Announce(string message)
     {
-        _ = _residents.Notify(resident => resident.OnRing(visitor)); // not awaited, as is usual in Orleans
+        _ = _observers.Notify(observer => observer.OnMessage(message)); // not awaited, as is usual in Orleans
         return Task.CompletedTask;
     }
 
-    public Task<int> Count() => Task.FromResult(_residents.Count);
+    public Task<int> Count() => Task.FromResult(_observers.Count);
 }

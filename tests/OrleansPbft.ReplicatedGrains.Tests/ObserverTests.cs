@@ -14,16 +14,18 @@ public sealed class ObserverTests
 
     [Fact]
     public Task An_observer_gets_the_committed_calls_in_order() =>
-        ObserveAsync(new ReplicatedGrainTester(typeof(Doorbell)).GetGrainFactory());
+        ObserveAsync(new ReplicatedGrainTester(typeof(ObservedGrain)).GetGrainFactory());
 
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task The_same_holds_in_a_silo(bool isThroughOrleans)
+    public async Task An_observer_gets_the_committed_calls_in_order_from_a_silo(bool isThroughOrleans)
     {
         var builder = HostTests.Builder(1);
-        builder.ConfigureSilo(static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(Doorbell)));
+        builder.ConfigureSilo(
+            static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(ObservedGrain))
+        );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
         await using var client = await PbftClient.ConnectAsync(
@@ -37,10 +39,13 @@ public sealed class ObserverTests
     [Fact]
     public async Task A_client_neither_reads_nor_passes_the_observers_of_another()
     {
-        var grains = new ReplicatedGrainTester(typeof(Doorbell));
+        var grains = new ReplicatedGrainTester(typeof(ObservedGrain));
         var ada = grains.SignInAs("ada");
-        grains.Run(new("Doorbell", "front", "Subscribe", [JsonSerializer.SerializeToElement("/1")]), isReadOnly: false);
-        await grains.GetGrain<IDoorbell>("front").Ring("postman");
+        grains.Run(
+            new("ObservedGrain", "a", "Subscribe", [JsonSerializer.SerializeToElement("/1")]),
+            isReadOnly: false
+        );
+        await grains.GetGrain<IObservedGrain>("a").Notify("first");
         Assert.Single(CallsFor(ada));
 
         grains.SignInAs("eve");
@@ -48,16 +53,16 @@ public sealed class ObserverTests
         Assert.Empty(CallsFor(ada));
         var refusal = Assert.Throws<PbftOperationException>(() =>
             grains.Run(
-                new("Doorbell", "front", "Subscribe", [JsonSerializer.SerializeToElement($"{ada}/2")]),
+                new("ObservedGrain", "a", "Subscribe", [JsonSerializer.SerializeToElement($"{ada}/2")]),
                 isReadOnly: false
             )
         );
         Assert.Contains("another client", refusal.Message, StringComparison.Ordinal);
         grains.Run(
-            new("Doorbell", "front", "Unsubscribe", [JsonSerializer.SerializeToElement("/1")]),
+            new("ObservedGrain", "a", "Unsubscribe", [JsonSerializer.SerializeToElement("/1")]),
             isReadOnly: false
         );
-        await grains.GetGrain<IDoorbell>("front").Ring("postman");
+        await grains.GetGrain<IObservedGrain>("a").Notify("first");
         grains.Client = ada;
         Assert.Equal(2, CallsFor(ada).Count);
 
@@ -71,13 +76,16 @@ public sealed class ObserverTests
     [Fact]
     public async Task A_call_does_not_store_the_version_of_an_assembly()
     {
-        var grains = new ReplicatedGrainTester(typeof(Doorbell));
-        grains.Run(new("Doorbell", "front", "Subscribe", [JsonSerializer.SerializeToElement("/1")]), isReadOnly: false);
+        var grains = new ReplicatedGrainTester(typeof(ObservedGrain));
+        grains.Run(
+            new("ObservedGrain", "a", "Subscribe", [JsonSerializer.SerializeToElement("/1")]),
+            isReadOnly: false
+        );
 
-        await grains.GetGrain<IDoorbell>("front").Ring("postman");
+        await grains.GetGrain<IObservedGrain>("a").Notify("first");
 
         Assert.Contains(
-            $"{typeof(IResident).FullName}, {typeof(IResident).Assembly.GetName().Name}\"",
+            $"{typeof(IMessageObserver).FullName}, {typeof(IMessageObserver).Assembly.GetName().Name}\"",
             grains.Export(),
             StringComparison.Ordinal
         );
@@ -86,76 +94,76 @@ public sealed class ObserverTests
     [Fact]
     public async Task An_observer_that_has_got_a_lost_call_is_reported_and_gets_the_later_calls()
     {
-        var (tester, log) = (new ReplicatedGrainTester(typeof(Doorbell)), new FakeLogger());
+        var (tester, log) = (new ReplicatedGrainTester(typeof(ObservedGrain)), new FakeLogger());
         var grains = tester.GetGrainFactory(log);
-        var (bell, resident) = (grains.GetGrain<IDoorbell>("front"), new Resident());
-        await bell.Subscribe(grains.CreateObjectReference<IResident>(resident));
-        await bell.Ring("survivor");
+        var (grain, observer) = (grains.GetGrain<IObservedGrain>("a"), new MessageObserver());
+        await grain.Subscribe(grains.CreateObjectReference<IMessageObserver>(observer));
+        await grain.Notify("survivor");
         var backup = tester.Export();
-        await bell.Ring("lost");
-        Assert.Equal(("survivor", "lost"), (await resident.NextAsync(), await resident.NextAsync()));
+        await grain.Notify("lost");
+        Assert.Equal(("survivor", "lost"), (await observer.NextAsync(), await observer.NextAsync()));
 
         tester.Import(backup);
 
         await HostTests.EventuallyAsync(() => Task.FromResult(log.Collector.Count > 0));
         Assert.IsType<PbftEventsExpiredException>(log.LatestRecord.Exception);
-        await bell.Ring("later");
-        Assert.Equal("later", await resident.NextAsync());
+        await grain.Notify("later");
+        Assert.Equal("later", await observer.NextAsync());
     }
 
     private static async Task ObserveAsync(IGrainFactory grains)
     {
-        var (bell, resident) = (grains.GetGrain<IDoorbell>("front"), new Resident());
-        var reference = grains.CreateObjectReference<IResident>(resident);
-        await bell.Subscribe(reference);
-        await bell.Subscribe(reference);
+        var (grain, observer) = (grains.GetGrain<IObservedGrain>("a"), new MessageObserver());
+        var reference = grains.CreateObjectReference<IMessageObserver>(observer);
+        await grain.Subscribe(reference);
+        await grain.Subscribe(reference);
 
-        await bell.Ring("postman");
-        await Assert.ThrowsAsync<ArgumentException>(() => bell.Ring(""));
-        await bell.Unsubscribe(reference);
-        await bell.Ring("missed");
-        await bell.Subscribe(reference);
-        await bell.Ring("baker");
+        await grain.Notify("first");
+        await Assert.ThrowsAsync<ArgumentException>(() => grain.Notify(""));
+        await grain.Unsubscribe(reference);
+        await grain.Notify("missed");
+        await grain.Subscribe(reference);
+        await grain.Notify("second");
 
-        Assert.Equal(("postman", "baker"), (await resident.NextAsync(), await resident.NextAsync()));
+        Assert.Equal(("first", "second"), (await observer.NextAsync(), await observer.NextAsync()));
     }
 
-    private sealed class Resident : IResident
+    private sealed class MessageObserver : IMessageObserver
     {
-        private readonly Channel<string> _visitors = Channel.CreateUnbounded<string>();
+        private readonly Channel<string> _messages = Channel.CreateUnbounded<string>();
 
-        public Task<string> NextAsync() => _visitors.Reader.ReadAsync(Cancelled).InTime();
+        public Task<string> NextAsync() => _messages.Reader.ReadAsync(Cancelled).InTime();
 
-        public Task OnRing(string visitor) => _visitors.Writer.WriteAsync(visitor).AsTask();
+        public Task OnMessage(string message) => _messages.Writer.WriteAsync(message).AsTask();
     }
 }
 
-public interface IResident : IGrainObserver
+public interface IMessageObserver : IGrainObserver
 {
-    Task OnRing(string visitor);
+    Task OnMessage(string message);
 }
 
-public interface IDoorbell : IReplicatedGrain, IGrainWithStringKey
+public interface IObservedGrain : IReplicatedGrain, IGrainWithStringKey
 {
-    Task Subscribe(IResident resident);
+    Task Subscribe(IMessageObserver observer);
 
-    Task Unsubscribe(IResident resident);
+    Task Unsubscribe(IMessageObserver observer);
 
-    Task Ring(string visitor);
+    Task Notify(string message);
 }
 
-public sealed class Doorbell : ReplicatedGrain, IDoorbell
+public sealed class ObservedGrain : ReplicatedGrain, IObservedGrain
 {
-    private readonly HashSet<IResident> _residents = [];
+    private readonly HashSet<IMessageObserver> _observers = [];
 
-    public Task Subscribe(IResident resident) => Task.FromResult(_residents.Add(resident));
+    public Task Subscribe(IMessageObserver observer) => Task.FromResult(_observers.Add(observer));
 
-    public Task Unsubscribe(IResident resident) => Task.FromResult(_residents.Remove(resident));
+    public Task Unsubscribe(IMessageObserver observer) => Task.FromResult(_observers.Remove(observer));
 
-    public async Task Ring(string visitor)
+    public async Task Notify(string message)
     {
-        foreach (var resident in _residents)
-            await resident.OnRing(visitor);
-        ArgumentException.ThrowIfNullOrEmpty(visitor);
+        foreach (var observer in _observers)
+            await observer.OnMessage(message);
+        ArgumentException.ThrowIfNullOrEmpty(message);
     }
 }

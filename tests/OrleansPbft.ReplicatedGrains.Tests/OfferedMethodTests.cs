@@ -11,11 +11,11 @@ public sealed class OfferedMethodTests
     [InlineData("guest", "clients with the role guard")]
     public void A_method_is_offered_only_if_http_can_call_it(string role, string? onlyFor)
     {
-        var offered = Assert.Single(CallerApi.MethodsOf(new(typeof(Gatehouse)), new("id", "ada", [role])));
+        var offered = Assert.Single(CallerApi.MethodsOf(new(typeof(OfferingGrain)), new("id", "ada", [role])));
 
-        Assert.Equal((nameof(IGatehouse.Open), onlyFor), (offered.Method.Name, offered.OnlyFor));
+        Assert.Equal((nameof(IOfferingGrain.Open), onlyFor), (offered.Method.Name, offered.OnlyFor));
         Assert.Equal(
-            """{"name":"text","gate":"Gatehouse/KEY","escorts":[]}""",
+            """{"name":"text","gate":"OfferingGrain/KEY","escorts":[]}""",
             Assert.Single(offered.Examples).GetRawText()
         );
     }
@@ -34,7 +34,7 @@ public sealed class OfferedMethodTests
         Assert.IsType(type, reader.ReadAll(codec, ExampleValue.Of(codec), "The example"));
     }
 
-    public interface IGatehouse : IReplicatedGrain, IGrainWithStringKey
+    public interface IOfferingGrain : IReplicatedGrain, IGrainWithStringKey
     {
         [Authorize(Roles = "guard")]
         Task Open(Visitor visitor);
@@ -45,9 +45,9 @@ public sealed class OfferedMethodTests
         Task Watch(CallerTests.IGreeted observer);
     }
 
-    public sealed record Visitor(string Name, IGatehouse Gate, Visitor[] Escorts);
+    public sealed record Visitor(string Name, IOfferingGrain Gate, Visitor[] Escorts);
 
-    public sealed class Gatehouse : ReplicatedGrain, IGatehouse
+    public sealed class OfferingGrain : ReplicatedGrain, IOfferingGrain
     {
         public Task Open(Visitor visitor) => Task.CompletedTask;
 

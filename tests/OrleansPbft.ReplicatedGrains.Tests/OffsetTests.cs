@@ -14,7 +14,7 @@ public sealed class OffsetTests
     [InlineData("""{"2030-12-31T00:00:00Z":"2030-12-31T00:00:00"}""")]
     [InlineData("""{"2030-12-31T00:00:00Z":"2030-12-31"}""")]
     [InlineData("""{"2030-12-31T00:00:00":null}""")]
-    public void A_grain_refuses_it(string times) =>
+    public void A_grain_refuses_a_time_without_an_offset(string times) =>
         Assert.Equal(Refusal, Assert.Throws<OrleansPbft.PbftOperationException>(() => Echo(times)).Message);
 
     [Fact]
@@ -25,18 +25,21 @@ public sealed class OffsetTests
         );
 
     private static string Echo(string times) =>
-        new ReplicatedGrainTester(typeof(Diary))
-            .Run(new(nameof(Diary), "a", nameof(IDiary.Echo), [JsonElement.Parse(times)]), isReadOnly: false)
+        new ReplicatedGrainTester(typeof(OffsetEchoGrain))
+            .Run(
+                new(nameof(OffsetEchoGrain), "a", nameof(IOffsetEchoGrain.Echo), [JsonElement.Parse(times)]),
+                isReadOnly: false
+            )
             .GetRawText()
             .Replace("\\u002B", "+", StringComparison.Ordinal);
 }
 
-public interface IDiary : IReplicatedGrain, IGrainWithStringKey
+public interface IOffsetEchoGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task<Dictionary<DateTimeOffset, DateTimeOffset?>> Echo(Dictionary<DateTimeOffset, DateTimeOffset?> times);
 }
 
-public sealed class Diary : ReplicatedGrain, IDiary
+public sealed class OffsetEchoGrain : ReplicatedGrain, IOffsetEchoGrain
 {
     public Task<Dictionary<DateTimeOffset, DateTimeOffset?>> Echo(Dictionary<DateTimeOffset, DateTimeOffset?> times) =>
         Task.FromResult(times);

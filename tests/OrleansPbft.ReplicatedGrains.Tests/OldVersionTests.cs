@@ -15,7 +15,7 @@ public sealed class OldVersionTests
     private IWallet Wallet => _grains.GetGrain<IWallet>("w");
 
     [Fact]
-    public async Task What_is_exported_goes_on_in_another_tester()
+    public async Task Exported_state_and_events_are_usable_in_another_tester()
     {
         await Wallet.Add(1);
         await Wallet.Add(2);
@@ -36,7 +36,7 @@ public sealed class OldVersionTests
     }
 
     [Fact]
-    public async Task What_is_retired_is_ignored_and_deleted_with_the_next_write()
+    public async Task Retired_data_is_ignored_and_deleted_with_the_next_write()
     {
         _grains.Import(
             Entry("Wallet/w", """{"$fields":{"0":250,"1":3,"note":"old"},"coupons/":[1,1,0],"profile":{"a":1}}""")
@@ -53,7 +53,7 @@ public sealed class OldVersionTests
     [InlineData("""{"$fields":{"2":1}}""", "name it in [Retired]")]
     [InlineData("""{"note/":[1,1,0]}""", "no longer has the collection 'note'")] // only the field is retired
     [InlineData("""{"points/":[1,1,0]}""", "no longer has the collection 'points'")]
-    public void What_is_not_retired_is_refused(string record, string problem) =>
+    public void Unknown_data_that_is_not_retired_is_refused(string record, string problem) =>
         Assert.Contains(
             problem,
             Assert.Throws<InvalidDataException>(() => _grains.Import(Entry("Wallet/w", record))).Message

@@ -92,7 +92,7 @@ public sealed class OlderCallerTests
     [InlineData("[[1,23]]", "[[12,3]]", false)]
     [InlineData("[[1,2]]", "[[2,1]]", false)]
     [InlineData("[[[1],2]]", "[[[1,2]]]", false)]
-    public void Only_spelling_order_of_members_and_defaults_may_differ_in_a_repetition(
+    public void A_repeated_call_may_differ_only_in_formatting_member_order_and_defaults(
         string first,
         string second,
         bool isRepetition

@@ -20,7 +20,7 @@ public sealed class OrleansModelTests
         UseEverythingAsync(_grains.GetGrainFactory());
 
     [Fact]
-    public async Task They_work_alike_through_orleans_and_through_a_client_and_reach_the_same_grains()
+    public async Task Calls_through_orleans_and_through_a_client_behave_alike_and_reach_the_same_grains()
     {
         using var silo = await HostTests.StartAsync(typeof(Vault), add: static silo =>
             silo.Services.PostConfigure<TypeManifestOptions>(static types =>
@@ -57,7 +57,7 @@ public sealed class OrleansModelTests
     }
 
     [Fact]
-    public async Task A_read_that_asks_for_the_time_is_ordered_even_if_it_catches_everything_and_any_other_is_not()
+    public async Task A_read_is_ordered_only_if_it_asks_for_the_time_even_if_it_catches_all_exceptions()
     {
         var client = new GrainClient(_grains);
 
@@ -150,8 +150,8 @@ public sealed class OrleansModelTests
             "0",
             "Move",
             [
-                .. new object[] { "Room/1", "Room/2", 1 }.Select(static one =>
-                    System.Text.Json.JsonSerializer.SerializeToElement(one)
+                .. new object[] { "Room/1", "Room/2", 1 }.Select(static argument =>
+                    System.Text.Json.JsonSerializer.SerializeToElement(argument)
                 ),
             ]
         );
@@ -168,7 +168,7 @@ public sealed class OrleansModelTests
     }
 
     [Fact]
-    public async Task Only_the_applications_own_messages_reach_the_caller()
+    public async Task Only_the_applications_own_exception_messages_reach_the_caller()
     {
         var seat = _grains.GetGrain<ISeat>("1");
 
@@ -183,7 +183,7 @@ public sealed class OrleansModelTests
     [Fact]
     public async Task An_exception_keeps_its_parameter_and_its_own_code_runs_inside_the_call()
     {
-        var grains = new ReplicatedGrainTester(typeof(Odds)).GetGrain<IOdds>("a");
+        var grains = new ReplicatedGrainTester(typeof(ThrowingGrain)).GetGrain<IThrowingGrain>("a");
 
         Assert.Equal("how", (await Assert.ThrowsAsync<ArgumentException>(() => grains.Fail("argument"))).ParamName);
         await Assert.ThrowsAsync<LateException>(() => grains.Fail("late")); // the replicas agree on its message
@@ -195,7 +195,7 @@ public sealed class OrleansModelTests
             "Move that to OnActivateAsync.",
             (
                 await Assert.ThrowsAsync<PbftOperationException>(() =>
-                    new ReplicatedGrainTester(typeof(Odds)).GetGrain<IOdds>("eager").Fail("")
+                    new ReplicatedGrainTester(typeof(ThrowingGrain)).GetGrain<IThrowingGrain>("eager").Fail("")
                 )
             ).Message,
             StringComparison.Ordinal
@@ -291,7 +291,7 @@ public sealed class OrleansModelTests
         public int Missing { get; } = missing;
     }
 
-    public interface IOdds : IReplicatedGrain, IGrainWithStringKey
+    public interface IThrowingGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Fail(string how);
     }
@@ -301,9 +301,9 @@ public sealed class OrleansModelTests
         public override string Message => $"It is {DateTime.UtcNow.Ticks}.";
     }
 
-    public sealed class Odds : ReplicatedGrain<Balance>, IOdds
+    public sealed class ThrowingGrain : ReplicatedGrain<Balance>, IThrowingGrain
     {
-        public Odds()
+        public ThrowingGrain()
         {
             if (Key == "eager")
                 State.Cents = 0;

@@ -86,11 +86,15 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
         await Assert.ThrowsAsync<NotSupportedException>(() => PassAsync(isClient: true));
         Assert.Equal(
             2,
-            await Get<IGrainFactory>(isClient: true).GetGrain<IPorter>(_key).Supply(DepotOf(isClient: true))
+            await Get<IGrainFactory>(isClient: true)
+                .GetGrain<IOrdinaryCallerGrain>(_key)
+                .AddOneTo(DepotOf(isClient: true))
         );
 
         Task<int> PassAsync(bool isClient) =>
-            Get<IGrainFactory>(isClient).GetGrain<IPorter>(_key).Supply(DepotOf(isClient).WithCallId(_key));
+            Get<IGrainFactory>(isClient)
+                .GetGrain<IOrdinaryCallerGrain>(_key)
+                .AddOneTo(DepotOf(isClient).WithCallId(_key));
     }
 
     [Fact]
@@ -306,14 +310,14 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
         public Task Show(ICrateWatcher watcher, Crate crate) => watcher.OnCrate(crate);
     }
 
-    public interface IPorter : IGrainWithStringKey
+    public interface IOrdinaryCallerGrain : IGrainWithStringKey
     {
-        Task<int> Supply(IDepot depot);
+        Task<int> AddOneTo(IDepot depot);
     }
 
-    public sealed class Porter : Grain, IPorter
+    public sealed class OrdinaryCallerGrain : Grain, IOrdinaryCallerGrain
     {
-        public Task<int> Supply(IDepot depot) => depot.Add(1);
+        public Task<int> AddOneTo(IDepot depot) => depot.Add(1);
     }
 
     private sealed class CrateWatcher : ICrateWatcher

@@ -93,7 +93,7 @@ public sealed class OutboxTests
     }
 
     [Fact]
-    public async Task An_answer_that_the_grain_cannot_read_is_refused_and_one_that_it_fails_on_comes_again()
+    public async Task An_unreadable_answer_is_refused_and_a_failed_callback_is_retried()
     {
         var id = await Ada.Ask(First, 7);
         await Ada.SetBusy(true);
@@ -109,7 +109,7 @@ public sealed class OutboxTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task The_requests_of_one_class_for_one_member_are_limited_and_the_others_go_on()
+    public async Task The_requests_of_one_class_for_one_member_are_limited_without_blocking_others()
     {
         for (var sent = 0; sent < OutboxStore.MaxWaiting; sent += 500)
             await Ada.AskMany(First, 500);
@@ -210,7 +210,7 @@ public sealed class OutboxTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_reports_how_its_handler_ended_if_the_cluster_cannot_take_the_answer()
+    public async Task A_silo_reports_how_its_handler_ended_if_the_cluster_cannot_accept_the_answer()
     {
         var runs = 0;
         using var silo = await HostTests.StartAsync(
@@ -261,17 +261,17 @@ public sealed class OutboxTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public Task Hanging_requests_hold_up_no_other_handler_and_the_operator_lists_and_ends_them() =>
+    public Task Hanging_requests_block_no_other_handler_and_the_operator_lists_and_ends_them() =>
         PayBesideHangingRequestsAsync(backlog: 100);
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public Task A_full_backlog_of_hanging_requests_holds_up_no_other_handler() =>
+    public Task A_full_backlog_of_hanging_requests_blocks_no_other_handler() =>
         PayBesideHangingRequestsAsync(OutboxStore.MaxWaiting);
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task The_log_counts_the_failures_of_a_handler_that_it_leaves_out()
+    public async Task The_log_counts_the_suppressed_failures_of_a_handler()
     {
         using var log = new CapturedLog();
         using var silo = await HostTests.StartAsync(typeof(Buyer), add: builder =>

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class PortingLimitsTests
 {
     [Fact]
-    public void The_guide_from_Orleans_has_the_limits_of_the_code()
+    public void The_table_of_size_limits_has_the_limits_of_the_code()
     {
         var options = new ProtocolOptions { Cluster = new(4) };
         FormattableString[] rows =
@@ -24,8 +24,8 @@ public sealed class PortingLimitsTests
             $"the key of a grain | {GrainInterface.MaxKeyChars:N0} characters",
         ];
 
-        var table = File.ReadLines(Path.Combine(Repository.Root, "docs/guides/from-orleans.md"))
-            .SkipWhile(static line => !line.StartsWith("| what | at most |", StringComparison.Ordinal))
+        var table = File.ReadLines(Path.Combine(Repository.Root, "docs/reference/grain-limits.md"))
+            .SkipWhile(static line => !line.StartsWith("| what | at most | code ", StringComparison.Ordinal))
             .Skip(2)
             .TakeWhile(static line => line.StartsWith('|'))
             .Select(static line => string.Join('|', line.Split('|')[1..3]).Trim());

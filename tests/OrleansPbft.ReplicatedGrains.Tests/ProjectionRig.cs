@@ -9,7 +9,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>A new database, and processes that project the grains of <see cref="ILarder"/> into it.</summary>
+/// <summary>A new database, and processes that project the grains of <see cref="IProjectedGrain"/> into it.</summary>
 internal sealed class ProjectionRig : IAsyncDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-projection-");
@@ -22,17 +22,17 @@ internal sealed class ProjectionRig : IAsyncDisposable
         Tester.SignInAs("reports", "reader");
     }
 
-    public ReplicatedGrainTester Tester { get; } = new(typeof(Larder));
+    public ReplicatedGrainTester Tester { get; } = new(typeof(ProjectedGrain));
 
     public IPbftClient Client { get; set; }
 
     public ManualTime Time { get; } = new();
 
-    public Func<KeyValuePair<string, int>, JarRow> MapJar { get; set; } = JarRow.Of;
+    public Func<KeyValuePair<string, int>, ItemRow> MapItem { get; set; } = ItemRow.Of;
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    public ILarder Larder(string key) => Client.GetGrain<ILarder>(key);
+    public IProjectedGrain GrainOf(string key) => Client.GetGrain<IProjectedGrain>(key);
 
     public async Task UseAsync(string provider)
     {
@@ -60,7 +60,7 @@ internal sealed class ProjectionRig : IAsyncDisposable
 
     public async Task<Projection<Stock>> StartAsync(
         int version = 0,
-        bool mapsJars = true,
+        bool mapsItems = true,
         Func<IPbftClient>? connect = null,
         IInterceptor? interceptor = null
     )
@@ -72,12 +72,12 @@ internal sealed class ProjectionRig : IAsyncDisposable
             projection =>
             {
                 projection.Version = version;
-                var larders = projection.From<ILarder>();
-                larders.MapState(GrainFacet.DefaultState, static (string _, LarderState state) =>
-                    new LarderRow { Label = state.Label }
+                var grains = projection.From<IProjectedGrain>();
+                grains.MapState(GrainFacet.DefaultState, static (string _, ProjectedState state) =>
+                    new StateRow { Label = state.Label }
                 );
-                if (mapsJars)
-                    larders.MapCollection("jars", (string _, KeyValuePair<string, int> jar) => MapJar(jar));
+                if (mapsItems)
+                    grains.MapCollection("items", (string _, KeyValuePair<string, int> item) => MapItem(item));
             },
             options => _database!(interceptor is null ? options : options.AddInterceptors(interceptor))
         );
@@ -101,12 +101,12 @@ internal sealed class ProjectionRig : IAsyncDisposable
         List<string> expected = [];
         foreach (var key in keys)
         {
-            expected.Add($"{key} {await Larder(key).LabelLength()}");
-            expected.AddRange((await Larder(key).List()).Select(jar => $"{key} {JarRow.Of(jar)}"));
+            expected.Add($"{key} {await GrainOf(key).LabelLength()}");
+            expected.AddRange((await GrainOf(key).List()).Select(item => $"{key} {ItemRow.Of(item)}"));
         }
 
         var rows = database.Pantries.AsEnumerable().Select(static row => $"{row.GrainKey} {row.Label.Length}").ToList();
-        rows.AddRange(database.Jars.AsEnumerable().Select(static row => $"{row.GrainKey} {row}"));
+        rows.AddRange(database.Items.AsEnumerable().Select(static row => $"{row.GrainKey} {row}"));
         Assert.Equal(expected.Order(StringComparer.Ordinal), rows.Order(StringComparer.Ordinal));
     }
 
@@ -150,32 +150,32 @@ internal sealed class ProjectionRig : IAsyncDisposable
 
     internal sealed class Stock(DbContextOptions<Stock> options) : DbContext(options)
     {
-        public DbSet<LarderRow> Pantries => Set<LarderRow>();
+        public DbSet<StateRow> Pantries => Set<StateRow>();
 
-        public DbSet<JarRow> Jars => Set<JarRow>();
+        public DbSet<ItemRow> Items => Set<ItemRow>();
 
         public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
 
         protected override void OnModelCreating(ModelBuilder modelBuilder)
         {
             // The default makes Entity Framework write this table. The other table is written with an upsert.
-            modelBuilder.Entity<LarderRow>().Property<int>("Shelf").HasDefaultValue(1);
+            modelBuilder.Entity<StateRow>().Property<int>("Shelf").HasDefaultValue(1);
             modelBuilder
-                .Entity<JarRow>()
+                .Entity<ItemRow>()
                 .Property(static row => row.Day)
                 .HasConversion<string>()
                 .HasColumnName("day")
                 .HasMaxLength(9);
-            modelBuilder.Entity<JarRow>().Property(static row => row.Price).HasPrecision(10, 2);
+            modelBuilder.Entity<ItemRow>().Property(static row => row.Price).HasPrecision(10, 2);
         }
     }
 
-    internal sealed class LarderRow : ProjectedRow
+    internal sealed class StateRow : ProjectedRow
     {
         public required string Label { get; init; }
     }
 
-    internal sealed class JarRow : ProjectedRow
+    internal sealed class ItemRow : ProjectedRow
     {
         public required string Name { get; init; }
 
@@ -187,25 +187,25 @@ internal sealed class ProjectionRig : IAsyncDisposable
 
         public decimal Price { get; init; }
 
-        public static JarRow Of(KeyValuePair<string, int> jar) =>
+        public static ItemRow Of(KeyValuePair<string, int> item) =>
             new()
             {
-                Name = jar.Key,
-                Count = jar.Value,
-                Day = (DayOfWeek)jar.Key.Length,
-                Opened = jar.Key.Length % 2 == 0 ? null : DateTimeOffset.UnixEpoch,
-                Price = jar.Value + 0.25m,
+                Name = item.Key,
+                Count = item.Value,
+                Day = (DayOfWeek)item.Key.Length,
+                Opened = item.Key.Length % 2 == 0 ? null : DateTimeOffset.UnixEpoch,
+                Price = item.Value + 0.25m,
             };
 
         public override string ToString() => $"{Name} {Count} {Day} {Opened} {Price}";
     }
 }
 
-public interface ILarder : IReplicatedGrain, IGrainWithStringKey
+public interface IProjectedGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Put(string name, int count);
 
-    Task Fill(int jars, int count = 1);
+    Task Fill(int items, int count = 1);
 
     Task Replace(string name);
 
@@ -218,7 +218,7 @@ public interface ILarder : IReplicatedGrain, IGrainWithStringKey
     Task Delete();
 }
 
-public sealed class LarderState
+public sealed class ProjectedState
 {
     public string Label { get; set; } = "";
 
@@ -226,27 +226,27 @@ public sealed class LarderState
 }
 
 [AllowRead(GrainData.Changes, Roles = "reader")]
-public sealed class Larder([FromKeyedServices("jars")] IDurableDictionary<string, int> jars)
-    : ReplicatedGrain<LarderState>,
-        ILarder
+public sealed class ProjectedGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+    : ReplicatedGrain<ProjectedState>,
+        IProjectedGrain
 {
     public Task Put(string name, int count)
     {
         State.Changes++;
         if (count == 0)
-            jars.Remove(name);
+            items.Remove(name);
         else
-            jars[name] = count;
+            items[name] = count;
         ArgumentOutOfRangeException.ThrowIfNegative(count);
         return Task.CompletedTask;
     }
 
-    public Task Fill(int jars, int count = 1) =>
-        Task.WhenAll(Enumerable.Range(0, jars).Select(i => Put($"{i}", count)));
+    public Task Fill(int items, int count = 1) =>
+        Task.WhenAll(Enumerable.Range(0, items).Select(i => Put($"{i}", count)));
 
     public Task Replace(string name)
     {
-        jars.Clear();
+        items.Clear();
         return Put(name, 1);
     }
 
@@ -254,7 +254,7 @@ public sealed class Larder([FromKeyedServices("jars")] IDurableDictionary<string
 
     public Task<int> LabelLength() => Task.FromResult(State.Label.Length);
 
-    public Task<Dictionary<string, int>> List() => Task.FromResult(jars.ToDictionary());
+    public Task<Dictionary<string, int>> List() => Task.FromResult(items.ToDictionary());
 
     public Task Delete()
     {

@@ -29,49 +29,49 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     private List<RefusedRow> Refused => _rig.Query(static database => database.Set<RefusedRow>().ToList());
 
-    private int Jars => _rig.Query(static database => database.Jars.Count());
+    private int Items => _rig.Query(static database => database.Items.Count());
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
     [Theory]
     [MemberData(nameof(Providers))]
-    public async Task It_starts_from_the_current_state_and_a_reader_can_wait_for_its_write(string provider)
+    public async Task A_projection_starts_from_the_current_state_and_a_reader_can_wait_for_its_write(string provider)
     {
         await _rig.UseAsync(provider);
-        await Larder("a").Fill(2000); // several pages
-        await Larder("b").Label(new('x', 150_000)); // several parts
-        await Larder("gone").Put("tea", 1);
+        await GrainOf("a").Fill(2000); // several pages
+        await GrainOf("b").Label(new('x', 150_000)); // several parts
+        await GrainOf("gone").Put("tea", 1);
         var projection = await _rig.StartAsync();
         await _rig.AssertCurrentAsync(projection, "a", "b", "gone");
-        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(JarRow)) is not null));
-        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(LarderRow)) is null));
+        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(ItemRow)) is not null));
+        Assert.True(_rig.Query(static database => Upsert.For(database, typeof(StateRow)) is null));
 
-        await Larder("a").Fill(2000, count: 5);
-        await Larder("a").Put("2", 0);
-        await Larder("c/'").Put("", 1);
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => Larder("b").Put("tea", -1));
-        await Larder("gone").Delete();
+        await GrainOf("a").Fill(2000, count: 5);
+        await GrainOf("a").Put("2", 0);
+        await GrainOf("c/'").Put("", 1);
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => GrainOf("b").Put("tea", -1));
+        await GrainOf("gone").Delete();
         await _rig.AssertCurrentAsync(projection, "a", "b", "c/'");
 
-        await Larder("a").Replace("rice");
+        await GrainOf("a").Replace("rice");
         await _rig.AssertCurrentAsync(projection, "a", "b", "c/'");
     }
 
     [Theory]
     [MemberData(nameof(Providers))]
-    public async Task A_process_that_ends_at_any_command_skips_nothing(string provider)
+    public async Task A_crash_at_any_database_command_loses_no_change(string provider)
     {
         await _rig.UseAsync(provider);
-        await Larder("a").Fill(100);
+        await GrainOf("a").Fill(100);
         for (var commands = 0; commands < 24; commands++)
         {
-            await Larder("a").Put($"{commands}", 0);
-            await Larder("b").Replace($"{commands}");
-            var killer = new Killer(commands);
-            var doomed = await _rig.StartAsync(version: commands, interceptor: killer);
-            for (var count = 1; !killer.HasKilled.IsCompleted; count++)
+            await GrainOf("a").Put($"{commands}", 0);
+            await GrainOf("b").Replace($"{commands}");
+            var crash = new CrashInterceptor(commands);
+            var doomed = await _rig.StartAsync(version: commands, interceptor: crash);
+            for (var count = 1; !crash.HasCrashed.IsCompleted; count++)
             {
-                await Larder("a").Put("tea", count);
+                await GrainOf("a").Put("tea", count);
                 await Task.Delay(5, Cancelled);
             }
 
@@ -91,7 +91,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         var second = await _rig.StartAsync();
 
         for (var count = 1; count < 10; count++)
-            await Larder(LongKey).Fill(60, count);
+            await GrainOf(LongKey).Fill(60, count);
 
         await _rig.AssertCurrentAsync(first, LongKey);
         await _rig.AssertCurrentAsync(second, LongKey);
@@ -99,54 +99,54 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Providers))]
-    public async Task A_refused_row_is_set_aside_with_its_grain_and_reason_and_the_others_go_on(string provider)
+    public async Task A_refused_row_is_set_aside_with_its_grain_and_reason_and_blocks_no_other_row(string provider)
     {
         await _rig.UseAsync(provider);
-        _rig.MapJar = static jar =>
-            jar.Value switch
+        _rig.MapItem = static item =>
+            item.Value switch
             {
                 // SQLite's driver refuses the number, and PostgreSQL's driver the offset.
                 2 => new()
                 {
-                    Name = jar.Key,
+                    Name = item.Key,
                     Count = double.NaN,
                     Opened = DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2)),
                 },
                 3 => new() { Name = null! },
-                4 => throw new FormatException("No such\0jar."),
-                _ => JarRow.Of(jar),
+                4 => throw new FormatException("No such\0item."),
+                _ => ItemRow.Of(item),
             };
-        await Larder("a").Fill(40);
-        await Larder("driver").Put("tea", 2);
-        await Larder("mapping").Put("tea", 4);
-        await Larder("label").Label(null);
+        await GrainOf("a").Fill(40);
+        await GrainOf("driver").Put("tea", 2);
+        await GrainOf("mapping").Put("tea", 4);
+        await GrainOf("label").Label(null);
         var projection = await _rig.StartAsync();
         Assert.Equal(3, await WaitAsync(projection));
-        await Larder("a").Put("7", 3);
-        await Larder("a").Put("later", 1);
+        await GrainOf("a").Put("7", 3);
+        await GrainOf("a").Put("later", 1);
 
         Assert.Equal(4, await WaitAsync(projection));
 
         var reasons = Refused.ToDictionary(static row => $"{row.RowType} {row.Grain}", static row => row.Reason);
-        Assert.Matches("NaN|Offset", reasons["JarRow Larder/driver"]);
-        Assert.Contains("No such\uFFFDjar.", reasons["JarRow Larder/mapping"]);
-        Assert.Contains("Label", reasons["LarderRow Larder/label"]);
-        Assert.Contains("Name", reasons["JarRow Larder/a"]);
-        Assert.Equal(41, Jars); // including the earlier row of the refused change
+        Assert.Matches("NaN|Offset", reasons["ItemRow ProjectedGrain/driver"]);
+        Assert.Contains("No such\uFFFDitem.", reasons["ItemRow ProjectedGrain/mapping"]);
+        Assert.Contains("Label", reasons["StateRow ProjectedGrain/label"]);
+        Assert.Contains("Name", reasons["ItemRow ProjectedGrain/a"]);
+        Assert.Equal(41, Items); // including the earlier row of the refused change
         await WaitForMetricAsync(projection, "refused_rows", 4);
         Assert.Equal(HealthStatus.Degraded, await _rig.CheckHealthAsync());
         Assert.Equal(4, await projection.RetryRefusedAsync(Cancelled).InTime());
 
-        await Larder("label").Label("corrected");
-        await Larder("a").Replace("rice");
+        await GrainOf("label").Label("corrected");
+        await GrainOf("a").Replace("rice");
         Assert.Equal(2, await WaitAsync(projection));
-        _rig.MapJar = JarRow.Of;
+        _rig.MapItem = ItemRow.Of;
         Assert.Equal(0, await projection.RetryRefusedAsync(Cancelled).InTime());
         await _rig.AssertCurrentAsync(projection, "a", "driver", "label", "mapping");
         await WaitForMetricAsync(projection, "refused_rows", 0);
         Assert.Equal(HealthStatus.Healthy, await _rig.CheckHealthAsync());
 
-        await Larder("\0").Put("tea", 1);
+        await GrainOf("\0").Put("tea", 1);
         Assert.Equal(provider == "SQLite" ? 0 : 2, await WaitAsync(projection));
     }
 
@@ -155,25 +155,25 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task Constraints_outside_the_model_lose_nothing_and_a_missing_table_refuses_no_row(string provider)
     {
         await _rig.UseAsync(provider);
-        await Larder("a").Put("tea", 1);
+        await GrainOf("a").Put("tea", 1);
         var projection = await _rig.StartAsync();
         await _rig.AssertCurrentAsync(projection, "a");
         _rig.Execute(
             """
-            CREATE UNIQUE INDEX names ON "Jars" ("Name");
-            CREATE TABLE notes (jar uuid REFERENCES "Jars" ("Id") ON DELETE CASCADE);
-            INSERT INTO notes SELECT "Id" FROM "Jars";
-            ALTER TABLE "Jars" RENAME TO gone;
+            CREATE UNIQUE INDEX names ON "Items" ("Name");
+            CREATE TABLE notes (item uuid REFERENCES "Items" ("Id") ON DELETE CASCADE);
+            INSERT INTO notes SELECT "Id" FROM "Items";
+            ALTER TABLE "Items" RENAME TO gone;
             """
         );
-        await Larder("a").Put("tea", 2);
-        await Larder("b").Put("tea", 1);
+        await GrainOf("a").Put("tea", 2);
+        await GrainOf("b").Put("tea", 1);
 
-        await WaitForFailureAsync(projection, "Jars");
+        await WaitForFailureAsync(projection, "Items");
         Assert.Empty(Refused);
         Assert.Equal(HealthStatus.Unhealthy, await _rig.CheckHealthAsync());
 
-        _rig.Execute("""ALTER TABLE gone RENAME TO "Jars";""");
+        _rig.Execute("""ALTER TABLE gone RENAME TO "Items";""");
         Assert.Equal(1, await WaitAsync(projection));
         _rig.Execute("DROP INDEX names");
         await projection.RetryRefusedAsync(Cancelled).InTime();
@@ -187,13 +187,13 @@ public sealed class ProjectionTests : IAsyncDisposable
         using var database = new Constrained();
 
         Assert.Contains("unique index or key on Email", RefusalOf<UniqueRow>());
-        Assert.Contains("UniqueRow has a foreign key to LarderRow", RefusalOf<LarderRow>());
+        Assert.Contains("UniqueRow has a foreign key to StateRow", RefusalOf<StateRow>());
 
         string RefusalOf<TRow>()
             where TRow : ProjectedRow
         {
             var projection = new ProjectionBuilder();
-            projection.From<ILarder>().MapState<LarderState, TRow>("state", static (_, _) => null);
+            projection.From<IProjectedGrain>().MapState<ProjectedState, TRow>("state", static (_, _) => null);
             return Assert.Throws<InvalidOperationException>(() => projection.Mappings[0].Validate(database)).Message;
         }
     }
@@ -202,13 +202,13 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task Text_that_is_too_long_for_its_column_is_refused_and_not_cut()
     {
         await _rig.UseAsync("PostgreSQL");
-        _rig.MapJar = static jar => new() { Name = jar.Key, Day = (DayOfWeek)1234567890 }; // stored as varchar(9)
-        await Larder("a").Put("tea", 1);
+        _rig.MapItem = static item => new() { Name = item.Key, Day = (DayOfWeek)1234567890 }; // stored as varchar(9)
+        await GrainOf("a").Put("tea", 1);
 
         Assert.Equal(1, await WaitAsync(await _rig.StartAsync()));
 
         Assert.Contains("22001", Assert.Single(Refused).Reason); // PostgreSQL's code for text that is too long
-        Assert.Equal(0, Jars);
+        Assert.Equal(0, Items);
     }
 
     [Theory]
@@ -218,25 +218,25 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task A_refill_keeps_the_rows_and_ends_although_it_cannot_keep_up_with_the_feed(bool expiresFeed)
     {
         await _rig.UseAsync("SQLite");
-        await Larder(LongKey).Fill(120);
-        await Larder("gone").Put("tea", 1);
+        await GrainOf(LongKey).Fill(120);
+        await GrainOf("gone").Put("tea", 1);
         await _rig.AssertCurrentAsync(await _rig.StartAsync(), LongKey, "gone");
         await _rig.StopAllAsync();
-        await Larder("gone").Delete();
+        await GrainOf("gone").Delete();
         List<int> counts = [];
         var busy = new InterruptedClient(_rig.Tester, async () =>
         {
-            counts.Add(Jars);
+            counts.Add(Items);
             if (expiresFeed)
                 Upgrade();
             else
-                await Larder(LongKey).Fill(120, count: counts.Count + 1); // more than two pages
+                await GrainOf(LongKey).Fill(120, count: counts.Count + 1); // more than two pages
         });
 
         Assert.Equal(0, await WaitAsync(await _rig.StartAsync(version: 1, connect: () => busy)));
 
         await _rig.StopAllAsync();
-        Assert.Equal(120, Jars);
+        Assert.Equal(120, Items);
         Assert.True(counts.Count >= 4);
         Assert.All(counts, static count => Assert.InRange(count, 120, 121));
         await _rig.AssertCurrentAsync(await _rig.StartAsync(version: 1), LongKey);
@@ -246,15 +246,15 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task A_refill_whose_mapping_fails_keeps_the_rows()
     {
         await _rig.UseAsync("SQLite");
-        await Larder("a").Fill(3);
+        await GrainOf("a").Fill(3);
         var projection = await _rig.StartAsync();
         await _rig.AssertCurrentAsync(projection, "a");
-        _rig.MapJar = static _ => throw new FormatException();
+        _rig.MapItem = static _ => throw new FormatException();
 
         Upgrade();
 
         Assert.Equal(3, await WaitAsync(projection));
-        Assert.Equal(3, Jars);
+        Assert.Equal(3, Items);
     }
 
     [Theory]
@@ -263,15 +263,15 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task After_a_restore_no_row_of_the_lost_history_is_current(int laterWrites)
     {
         await _rig.UseAsync("SQLite");
-        await Larder("a").Put("tea", 1);
+        await GrainOf("a").Put("tea", 1);
         var backup = _rig.Tester.Export();
-        await Larder("lost").Put("tea", 1);
+        await GrainOf("lost").Put("tea", 1);
         await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a", "lost");
         await _rig.StopAllAsync();
 
         _rig.Tester.Import(backup);
         for (var count = 1; count <= laterWrites; count++)
-            await Larder("a").Put("rice", count);
+            await GrainOf("a").Put("rice", count);
 
         await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a");
     }
@@ -279,11 +279,11 @@ public sealed class ProjectionTests : IAsyncDisposable
     [Fact]
     public async Task A_reader_notices_a_restore_to_a_point_between_its_position_and_its_values()
     {
-        var reader = new ChangeReader(_rig.Tester, ["Larder/jars/"]);
+        var reader = new ChangeReader(_rig.Tester, ["ProjectedGrain/items/"]);
         var start = await reader.GetLatestAsync(Cancelled);
-        await Larder(LongKey).Fill(100);
+        await GrainOf(LongKey).Fill(100);
         var backup = _rig.Tester.Export();
-        await Larder(LongKey).Put("0", 2);
+        await GrainOf(LongKey).Put("0", 2);
         var page = await reader.ReadAsync(start, Cancelled);
         Assert.InRange(page!.Value.Changes.Count, 1, 99);
 
@@ -295,11 +295,11 @@ public sealed class ProjectionTests : IAsyncDisposable
     [Fact]
     public async Task A_large_value_that_keeps_changing_is_a_problem_of_that_value_alone()
     {
-        await Larder("large").Label(new('x', 100_000));
-        await Larder("small").Label("x");
-        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1)) { OrdersReads = true };
+        await GrainOf("large").Label(new('x', 100_000));
+        await GrainOf("small").Label("x");
+        var busy = new InterruptedClient(_rig.Tester, () => GrainOf("large").Put("tea", 1)) { OrdersReads = true };
 
-        var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
+        var (values, _) = await new ChangeReader(busy, ["ProjectedGrain/state"]).ScanAsync("", Cancelled);
 
         Assert.Contains("changes faster", values[1].Value.Problem);
         Assert.NotNull(values[0].Value.Bytes);
@@ -308,10 +308,10 @@ public sealed class ProjectionTests : IAsyncDisposable
     [Fact]
     public async Task Unordered_reads_complete_a_large_value_although_it_changes_between_its_parts()
     {
-        await Larder("large").Label(new('x', 100_000));
-        var busy = new InterruptedClient(_rig.Tester, () => Larder("large").Put("tea", 1));
+        await GrainOf("large").Label(new('x', 100_000));
+        var busy = new InterruptedClient(_rig.Tester, () => GrainOf("large").Put("tea", 1));
 
-        var (values, _) = await new ChangeReader(busy, ["Larder/state"]).ScanAsync("", Cancelled);
+        var (values, _) = await new ChangeReader(busy, ["ProjectedGrain/state"]).ScanAsync("", Cancelled);
 
         Assert.Equal(100_000, Assert.Single(values).Value.Bytes.AsSpan().Count((byte)'x'));
     }
@@ -319,15 +319,15 @@ public sealed class ProjectionTests : IAsyncDisposable
     [Fact]
     public async Task A_large_value_is_fetched_once_for_a_backlog_and_again_after_its_next_change()
     {
-        var reader = new ChangeReader(_rig.Tester, ["Larder/state", "Larder/jars/"]);
+        var reader = new ChangeReader(_rig.Tester, ["ProjectedGrain/state", "ProjectedGrain/items/"]);
         var position = await reader.GetLatestAsync(Cancelled);
-        await Larder("large").Label(new('x', 100_000));
-        await Larder(LongKey).Fill(60);
-        await Larder("large").Label(new('y', 100_000));
+        await GrainOf("large").Label(new('x', 100_000));
+        await GrainOf(LongKey).Fill(60);
+        await GrainOf("large").Label(new('y', 100_000));
 
         Assert.True(await HasLargeAsync());
         Assert.False(await HasLargeAsync());
-        await Larder("large").Label(new('z', 100_000));
+        await GrainOf("large").Label(new('z', 100_000));
         Assert.True(await HasLargeAsync());
 
         async Task<bool> HasLargeAsync()
@@ -339,12 +339,12 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Providers))]
-    public async Task Many_of_the_usual_invalid_values_are_set_aside_without_trying_each(string provider)
+    public async Task Common_invalid_values_are_set_aside_without_trying_each_row(string provider)
     {
         await _rig.UseAsync(provider);
         var local = DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2));
-        _rig.MapJar = jar =>
-            jar.Value switch
+        _rig.MapItem = item =>
+            item.Value switch
             {
                 2 => new() { Name = null! },
                 3 => new() { Name = "\0", Count = double.NaN },
@@ -354,15 +354,15 @@ public sealed class ProjectionTests : IAsyncDisposable
                     Count = double.NaN,
                     Opened = local,
                 },
-                _ => JarRow.Of(jar),
+                _ => ItemRow.Of(item),
             };
         for (var count = 1; count <= 4; count++)
-            await Larder($"{count}").Fill(20, count);
+            await GrainOf($"{count}").Fill(20, count);
 
         Assert.Equal(60, await WaitAsync(await _rig.StartAsync()));
 
         Assert.All(Refused, static row => Assert.Contains("cannot store", row.Reason));
-        Assert.Equal(20, Jars);
+        Assert.Equal(20, Items);
     }
 
     [Fact]
@@ -374,7 +374,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         var slow = new InterruptedClient(_rig.Tester, () =>
             reading.TrySetResult() ? released.Task : Task.CompletedTask
         );
-        await Larder("a").Put("tea", 1);
+        await GrainOf("a").Put("tea", 1);
         var projection = await _rig.StartAsync(connect: () => slow);
         await reading.Task.InTime();
         Assert.Equal(HealthStatus.Degraded, await _rig.CheckHealthAsync());
@@ -394,14 +394,14 @@ public sealed class ProjectionTests : IAsyncDisposable
     public async Task A_client_without_the_role_gets_nothing_and_says_why()
     {
         await _rig.UseAsync("SQLite");
-        await Larder("a").Put("tea", 1);
+        await GrainOf("a").Put("tea", 1);
         _rig.Tester.SignInAs("reports");
 
         var projection = await _rig.StartAsync();
 
         await WaitForFailureAsync(projection, nameof(UnauthorizedAccessException));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => WaitAsync(projection));
-        Assert.Equal(0, Jars);
+        Assert.Equal(0, Items);
         _rig.Tester.SignInAs("reports", "reader");
         await _rig.AssertCurrentAsync(projection, "a");
     }
@@ -416,8 +416,8 @@ public sealed class ProjectionTests : IAsyncDisposable
         await _rig.AssertCurrentAsync(next);
 
         var restarted = await _rig.StartAsync(version: 1);
-        var different = await _rig.StartAsync(version: 2, mapsJars: false);
-        await Larder("a").Put("tea", 1);
+        var different = await _rig.StartAsync(version: 2, mapsItems: false);
+        await GrainOf("a").Put("tea", 1);
 
         foreach (var refused in new[] { old, restarted, different })
             await WaitForFailureAsync(refused, "set its projection.Version to 3");
@@ -426,11 +426,11 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task With_the_address_of_a_federation_member_it_says_what_to_use_and_connects_again()
+    public async Task A_projection_given_a_federation_members_address_reports_the_remedy_and_reconnects()
     {
         await _rig.UseAsync("SQLite");
         using var key = KeyPair.Create();
-        using var silo = await HostTests.StartAsync(typeof(Larder), options =>
+        using var silo = await HostTests.StartAsync(typeof(ProjectedGrain), options =>
             options.RoleAuthority = $"{key.PublicKey.ClientId}"
         );
         await using var client = await PbftClient.ConnectAsync(
@@ -439,8 +439,8 @@ public sealed class ProjectionTests : IAsyncDisposable
         );
         await client.SetRolesAsync(client.Id, "reports", ["reader"], Cancelled);
         _rig.Client = client;
-        await Larder("a").Fill(2000);
-        await Larder("a").Label(new('x', 200_000));
+        await GrainOf("a").Fill(2000);
+        await GrainOf("a").Label(new('x', 200_000));
         var builder = WebApplication.CreateEmptyBuilder(new());
         builder.WebHost.UseKestrel().UseUrls("http://127.0.0.1:0");
         await using var member = builder.Build();
@@ -488,12 +488,13 @@ public sealed class ProjectionTests : IAsyncDisposable
         });
     }
 
-    private ILarder Larder(string key) => _rig.Larder(key);
+    private IProjectedGrain GrainOf(string key) => _rig.GrainOf(key);
 
-    /// <summary>Makes the data look like that of a program that did not feed the larders.</summary>
+    /// <summary>Makes the data look like that of a program that did not feed the grains.</summary>
     private void Upgrade() =>
         _rig.Tester.Import(
-            _rig.Tester.Export().Replace("\"json\":[\"Larder\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
+            _rig.Tester.Export()
+                .Replace("\"json\":[\"ProjectedGrain\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
         );
 
     /// <summary>Runs something before each call that reads values.</summary>
@@ -534,11 +535,11 @@ public sealed class ProjectionTests : IAsyncDisposable
     /// <summary>
     /// Simulates a killed process: after the given number of commands and commits, all database access fails.
     /// </summary>
-    private sealed class Killer(int commands) : DbCommandInterceptor, IDbTransactionInterceptor
+    private sealed class CrashInterceptor(int commands) : DbCommandInterceptor, IDbTransactionInterceptor
     {
         private readonly TaskCompletionSource _killed = new();
 
-        public Task HasKilled => _killed.Task;
+        public Task HasCrashed => _killed.Task;
 
         public override ValueTask<InterceptionResult<DbDataReader>> ReaderExecutingAsync(
             DbCommand command,
@@ -588,6 +589,6 @@ public sealed class ProjectionTests : IAsyncDisposable
     {
         public string? Email { get; init; }
 
-        public LarderRow? Pantry { get; init; }
+        public StateRow? QuotaGrain { get; init; }
     }
 }

@@ -31,7 +31,7 @@ public sealed class RenamedMemberTests
     private ICashbox Box => _grains.GetGrain<ICashbox>("a");
 
     [Fact]
-    public async Task A_member_that_keeps_its_id_can_be_renamed_in_all_that_is_under_way()
+    public async Task A_member_that_keeps_its_id_can_be_renamed_despite_pending_work()
     {
         await Box.Send(7);
         Upgrade("#0:cents", "#0:amount");

@@ -58,7 +58,7 @@ public sealed class RepeatedCallTests
     }
 
     [Fact]
-    public void Old_results_are_forgotten()
+    public void Old_results_expire()
     {
         Deposit(1, "a");
         _grains.Time += TimeSpan.FromDays(1) + IdempotencyStore.SkewMargin + TimeSpan.FromSeconds(1);
@@ -70,7 +70,13 @@ public sealed class RepeatedCallTests
 
     private JsonElement Call(string method, string? id, params object[] args) =>
         _grains.Run(
-            new("Account", "alice", method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))], id),
+            new(
+                "Account",
+                "alice",
+                method,
+                [.. args.Select(static argument => JsonSerializer.SerializeToElement(argument))],
+                id
+            ),
             isReadOnly: false
         );
 }

@@ -25,21 +25,21 @@ public sealed class ReplayTests : IDisposable
     [Fact]
     public async Task Replay_and_catching_up_run_no_grain()
     {
-        using (var first = await StartAsync(typeof(Oven), hold: static _ => { }))
+        using (var first = await StartAsync(typeof(BlockingGrain), hold: static _ => { }))
         {
             for (var i = 0; i < 6; i++)
-                await GrainsOf(first).GetGrain<IOven>("kitchen").Bake(Cancelled);
+                await GrainsOf(first).GetGrain<IBlockingGrain>("shared").Increment(Cancelled);
             await ConvergeAsync(first, 6);
             await first.StopAsync(Cancelled);
         }
 
         Directory.Delete(JournalOf(3), recursive: true);
         var runs = 0;
-        using var second = await StartAsync(typeof(Oven), hold: _ => Interlocked.Increment(ref runs));
+        using var second = await StartAsync(typeof(BlockingGrain), hold: _ => Interlocked.Increment(ref runs));
         await ConvergeAsync(second, 6);
 
         Assert.Equal(0, runs);
-        Assert.Equal(7, await GrainsOf(second).GetGrain<IOven>("kitchen").Bake(Cancelled));
+        Assert.Equal(7, await GrainsOf(second).GetGrain<IBlockingGrain>("shared").Increment(Cancelled));
         await second.StopAsync(Cancelled);
     }
 
@@ -49,14 +49,14 @@ public sealed class ReplayTests : IDisposable
     {
         EpochContext cluster;
         long last;
-        using (var silo = await StartAsync(typeof(Kettle)))
+        using (var silo = await StartAsync(typeof(CounterGrain)))
         {
             cluster = silo.Services.GetRequiredService<CurrentEpoch>().Cluster;
-            var kettle = GrainsOf(silo).GetGrain<IKettle>("kitchen");
-            await kettle.Fill(2);
-            await Assert.ThrowsAsync<PbftOperationException>(() => kettle.Fill(9));
-            await kettle.Boil(); // with a reminder
-            await HostTests.EventuallyAsync(kettle.HasBoiled);
+            var counter = GrainsOf(silo).GetGrain<ICounterGrain>("shared");
+            await counter.Add(2);
+            await Assert.ThrowsAsync<PbftOperationException>(() => counter.Add(9));
+            await counter.ScheduleReminder(); // with a reminder
+            await HostTests.EventuallyAsync(counter.WasReminded);
 
             // The grain's class decides who may read its entries.
             var ledger = silo.Services.GetRequiredService<IPbftClient>().For(ILedger.ServiceName);
@@ -68,7 +68,7 @@ public sealed class ReplayTests : IDisposable
 
             last = mixed.Sequence.Value;
             for (var i = 0; i < CheckpointInterval; i++)
-                await kettle.Fill(0);
+                await counter.Add(0);
             var replica = GrainsOf(silo).GetGrain<IReplicaGrain>(0);
             await HostTests.EventuallyAsync(async () => (await replica.GetStatus()).StableCheckpoint >= last);
             await silo.StopAsync(Cancelled);
@@ -89,9 +89,9 @@ public sealed class ReplayTests : IDisposable
         // A silo without that class could replay too, but refuses to lose the grain.
         await File.WriteAllTextAsync(Path.Combine(JournalOf(0), FileNames.Program), "0 Previous\n", Cancelled);
         var refusal = await Assert.ThrowsAsync<JournalMismatchException>(() =>
-            StartAsync(typeof(Oven), hold: static _ => { })
+            StartAsync(typeof(BlockingGrain), hold: static _ => { })
         );
-        Assert.Contains("Kettle/kitchen", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("CounterGrain/shared", refusal.Message, StringComparison.Ordinal);
     }
 
     private static IGrainFactory GrainsOf(IHost silo) => silo.Services.GetRequiredService<IGrainFactory>();

@@ -10,25 +10,25 @@ public sealed class RequestPathTests
     public async Task An_orleans_call_passes_the_three_grains_and_its_id_outlives_the_client_grain()
     {
         ConcurrentQueue<string> seen = [];
-        using var silo = await HostTests.StartAsync(typeof(Kettle), add: builder => builder.AddIncomingGrainCallFilter(
-                call =>
-                {
-                    // Orleans passes the timers of its own system targets through the filter too.
-                    if (call.Grain is not SystemTarget && !IsRoundWithoutRequests(call))
-                        seen.Enqueue($"{call.Grain.GetType().Name}.{call.MethodName}");
-                    (call.Grain as Server.ClientGrain as IGrainBase)?.DeactivateOnIdle();
-                    return call.Invoke();
-                }
-            ));
-        var kettle = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen");
+        using var silo = await HostTests.StartAsync(typeof(CounterGrain), add: builder =>
+            builder.AddIncomingGrainCallFilter(call =>
+            {
+                // Orleans passes the timers of its own system targets through the filter too.
+                if (call.Grain is not SystemTarget && !IsRoundWithoutRequests(call))
+                    seen.Enqueue($"{call.Grain.GetType().Name}.{call.MethodName}");
+                (call.Grain as Server.ClientGrain as IGrainBase)?.DeactivateOnIdle();
+                return call.Invoke();
+            })
+        );
+        var counter = silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("shared");
 
-        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
-        Assert.Equal(1, await kettle.WithCallId("a").Fill(1));
+        Assert.Equal(1, await counter.WithCallId("a").Add(1));
+        Assert.Equal(1, await counter.WithCallId("a").Add(1));
 
         Assert.Equal(
             ["ClientGrain.Submit", "ReplicaGrain.Deliver", "LeaderGrain.Order", "LeaderGrain.Broadcast"],
             seen.SkipWhile(static name => name != "ClientGrain.Submit")
-                .Where(static name => !name.EndsWith(".Fill", StringComparison.Ordinal))
+                .Where(static name => !name.EndsWith(".Add", StringComparison.Ordinal))
                 .Distinct()
         );
         await silo.StopAsync(TestContext.Current.CancellationToken);

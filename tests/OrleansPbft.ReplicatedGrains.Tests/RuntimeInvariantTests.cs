@@ -81,7 +81,7 @@ public sealed class RuntimeInvariantTests
         Assert.Equal(ExecutionStatus.Rejected, Call(nameof(IInvariantGrain.ThrowUnreachable)).Status);
 
     [Fact]
-    public void A_one_way_call_that_is_too_large_to_store_holds_up_no_other_work()
+    public void A_one_way_call_that_is_too_large_to_store_blocks_no_other_work()
     {
         Assert.Equal("false", $"{Call(nameof(IInvariantGrain.TrySend), ServiceState.MaxBytes / 2)}");
         Assert.Equal("true", $"{Call(nameof(IInvariantGrain.TrySend), 1)}");

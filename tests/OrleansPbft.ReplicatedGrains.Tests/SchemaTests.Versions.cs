@@ -88,7 +88,7 @@ public sealed partial class SchemaTests
         Task Fill();
     }
 
-    public interface ICourier : IReplicatedGrain, IGrainWithStringKey
+    public interface IMessageGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Announce();
 
@@ -228,7 +228,7 @@ public sealed partial class SchemaTests
         }
     }
 
-    public sealed class Courier<T>([Trusted] Func<object?>? getValue = null) : ReplicatedGrain, ICourier
+    public sealed class MessageGrain<T>([Trusted] Func<object?>? getValue = null) : ReplicatedGrain, IMessageGrain
     {
         private T Value => (T)getValue!()!;
 

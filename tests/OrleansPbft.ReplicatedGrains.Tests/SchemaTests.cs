@@ -193,7 +193,7 @@ public sealed partial class SchemaTests : IDisposable
     public void Dispose() => File.Delete(_file);
 
     [Theory, MemberData(nameof(Changes))]
-    public async Task The_file_and_the_upgrade_refuse_a_change_and_accept_its_remedy(string name)
+    public async Task The_schema_file_and_the_upgrade_refuse_an_incompatible_change_and_accept_its_remedy(string name)
     {
         var change = Conflicts.GetValueOrDefault(name) ?? Risks[name];
         var old = await StoreAsync(change.Value);
@@ -224,7 +224,7 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
-    public async Task A_combination_may_grow_because_its_single_flags_are_stored() =>
+    public async Task A_combination_of_flags_may_grow_because_its_single_flags_are_stored() =>
         Assert.Equal("'Read, Write'", await ShowAsync(Upgrade(await StoreAsync(Rights.All), typeof(WiderRights))));
 
     [Fact]
@@ -239,7 +239,7 @@ public sealed partial class SchemaTests : IDisposable
     [Theory]
     [InlineData(typeof(ReusedId), "points")]
     [InlineData(typeof(Charge), "fee")] // a downgrade
-    public async Task A_retired_id_does_not_come_back_even_if_nobody_has_called_the_class(Type third, string member)
+    public async Task A_retired_id_cannot_be_reused_even_if_the_class_was_never_called(Type third, string member)
     {
         var second = Upgrade(await StoreAsync(new Charge(3, 500)), typeof(RetiredFee));
 
@@ -248,7 +248,7 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
-    public async Task A_name_from_before_the_id_stays_with_its_member()
+    public async Task The_name_under_which_a_member_was_stored_before_it_had_an_id_cannot_be_reused()
     {
         var third = Upgrade(Upgrade(await StoreAsync(new Plain(3, 500)), typeof(Charge)), typeof(Reordered));
 
@@ -285,18 +285,18 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Theory]
-    [InlineData(nameof(ICourier.Announce), "event Parcel<Charge>.content.fee was")]
-    [InlineData(nameof(ICourier.Stream), "event Charge.fee was")]
-    [InlineData(nameof(ICourier.Listen), "callback OnItem.fee was")]
-    [InlineData(nameof(ICourier.Inquire), "callback OnAnswer.fee was")]
-    [InlineData(nameof(ICourier.Order), "event Parcel<Charge>.content.fee was")]
+    [InlineData(nameof(IMessageGrain.Announce), "event Parcel<Charge>.content.fee was")]
+    [InlineData(nameof(IMessageGrain.Stream), "event Charge.fee was")]
+    [InlineData(nameof(IMessageGrain.Listen), "callback OnItem.fee was")]
+    [InlineData(nameof(IMessageGrain.Inquire), "callback OnAnswer.fee was")]
+    [InlineData(nameof(IMessageGrain.Order), "event Parcel<Charge>.content.fee was")]
     public void The_types_of_messages_are_compared(string method, string problem)
     {
-        var old = new ReplicatedGrainTester(ServicesFor(new Charge(3, 500)), typeof(Courier<Charge>));
-        old.Run(new("Courier", "a", method, []), isReadOnly: false);
+        var old = new ReplicatedGrainTester(ServicesFor(new Charge(3, 500)), typeof(MessageGrain<Charge>));
+        old.Run(new("MessageGrain", "a", method, []), isReadOnly: false);
         old.CheckSchema(_file);
         File.WriteAllText(_file, Rename(File.ReadAllText(_file)));
-        var next = new ReplicatedGrainTester(typeof(Courier<SwappedIds>));
+        var next = new ReplicatedGrainTester(typeof(MessageGrain<SwappedIds>));
 
         AssertRefused(problem, () => next.Import(Rename(old.Export())));
         AssertRefused("fee was stored as '0'", () => next.CheckSchema(_file));
@@ -336,7 +336,9 @@ public sealed partial class SchemaTests : IDisposable
     [InlineData(@"Quote\(\)\[].stops has the element From")]
     [InlineData(@"Open\(board\).Show\(price\) has the element Fee")]
     [InlineData(@"call Refund\(fee\) has another position")]
-    public async Task What_travels_by_position_keeps_its_order_although_none_of_it_is_stored(string problem)
+    public async Task Positional_parameters_and_tuple_elements_cannot_be_reordered_even_if_they_are_not_stored(
+        string problem
+    )
     {
         var old = new ReplicatedGrainTester(typeof(InOrder.Kiosk));
         await old.GetGrain<InOrder.IKiosk>("a").Open(board: null);
@@ -375,7 +377,7 @@ public sealed partial class SchemaTests : IDisposable
     [InlineData(typeof(Keys<int>), typeof(Keys<decimal>), "from int32 to decimal", typeof(Keys<long>))]
     [InlineData(typeof(Diary<Charge>), typeof(Diary<SwappedIds>), "\\$events.fee was stored", typeof(Diary<Reordered>))]
     [InlineData(typeof(Keys<int>), typeof(First.Teller), "Rack is not among the tester's grains", typeof(Keys<int>))]
-    public void The_file_covers_keys_and_journals(Type first, Type refused, string problem, Type remedied)
+    public void The_schema_file_covers_keys_and_journals(Type first, Type refused, string problem, Type remedied)
     {
         new ReplicatedGrainTester(first).CheckSchema(_file);
 
@@ -412,7 +414,7 @@ public sealed partial class SchemaTests : IDisposable
     [InlineData("retired _note", "member euros name=other type=int32", "would read both euros and other")]
     [InlineData("retired profile", "event Bank.Lent name=Lent type=int32", "event Lent is gone")]
     [InlineData("retired profile", "event OrleansPbft.ReplicatedGrains.Tests.Added", "Added was retired")]
-    public void The_file_reports_what_an_earlier_version_had(string now, string before, string problem)
+    public void The_schema_file_reports_conflicts_with_an_earlier_version(string now, string before, string problem)
     {
         var tester = new ReplicatedGrainTester(typeof(Replaced.Clerk), typeof(Keys<Vote>), typeof(Wallet));
         tester.CheckSchema(_file);
@@ -445,7 +447,7 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
-    public void The_file_is_stable_and_keeps_what_earlier_versions_rely_on()
+    public void The_schema_file_is_stable_and_keeps_the_entries_of_earlier_versions()
     {
         const string Expected = """
             # What the replicated grains store. A test updates this file. Commit it with the code.
@@ -490,7 +492,7 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
-    public async Task A_version_that_nobody_has_checked_fails_only_the_calls_of_that_class_and_changes_nothing()
+    public async Task An_unchecked_version_fails_only_the_calls_of_its_class_and_changes_nothing()
     {
         var lines = (await StoreAsync(new Charge(3, 500))).Export();
         var classes = new GrainClasses(

@@ -23,7 +23,7 @@ public sealed class SentValueTests
         Assert.Contains(problem, await RefusalOf(() => _sender.Send(use)));
 
     [Fact]
-    public async Task A_shared_object_passes_neither_from_a_client_nor_to_one()
+    public async Task A_shared_object_is_refused_in_a_clients_arguments_and_results()
     {
         var line = new Line();
 
@@ -45,7 +45,7 @@ public sealed class SentValueTests
     [InlineData(typeof((IList<int>, IReadOnlyList<int>)), true)]
     [InlineData(typeof((KeptValueTests.Purse, KeptValueTests.BigPurse)), true)]
     [InlineData(typeof(KeptValueTests.Order), true)]
-    public void Objects_are_tracked_only_if_the_type_has_two_places_for_one(Type type, bool expected) =>
+    public void Objects_are_tracked_only_if_the_type_can_refer_to_an_object_twice(Type type, bool expected) =>
         Assert.Equal(expected, Codecs.For(typeof(Line).Assembly).Of(type).CanShare);
 
     [Fact]

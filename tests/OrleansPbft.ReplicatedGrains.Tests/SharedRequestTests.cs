@@ -7,17 +7,24 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// <summary>A request ends once its calls have used their share. The rest changes nothing, and can be sent again.</summary>
 public sealed class SharedRequestTests
 {
-    private static readonly byte[] Spin = ExecutedGrains.CallOf<Wild>(nameof(IWild.Spin)).Encode();
-    private static readonly byte[] Size = ExecutedGrains.CallOf<Wild>(nameof(IWild.Size)).Encode();
-    private static readonly GrainCall Boil = ExecutedGrains.CallOf<Egg>(nameof(IEgg.Boil), 1, 0) with { Id = "once" };
+    private static readonly byte[] Spin = ExecutedGrains.CallOf<UnboundedGrain>(nameof(IUnboundedGrain.Spin)).Encode();
+    private static readonly byte[] Size = ExecutedGrains.CallOf<UnboundedGrain>(nameof(IUnboundedGrain.Size)).Encode();
+    private static readonly GrainCall Schedule = ExecutedGrains.CallOf<ReminderGrain>(
+        nameof(IReminderGrain.Schedule),
+        1,
+        0
+    ) with
+    {
+        Id = "once",
+    };
 
-    private readonly ExecutedGrains _grains = new(typeof(Wild), typeof(Egg));
+    private readonly ExecutedGrains _grains = new(typeof(UnboundedGrain), typeof(ReminderGrain));
     private readonly ReplicatedGrainService _service = new(
-        new([typeof(Wild)], new ServiceCollection().BuildServiceProvider())
+        new([typeof(UnboundedGrain)], new ServiceCollection().BuildServiceProvider())
     );
 
     [Fact]
-    public void Each_call_of_a_read_that_begins_has_all_its_steps()
+    public void Each_executed_call_of_a_read_has_the_full_step_limit()
     {
         var state = new ReplicatedState(new() { Cluster = new(4) }, default, _service);
         var job = new ReadJob(state.OpenSandbox(), [new(new(1), 1, [Size, Spin, Size], default)]);
@@ -40,41 +47,42 @@ public sealed class SharedRequestTests
     {
         const int Bytes = 4_000_000;
         const int Expected = (Bytes / GrainPrices.RowBytesPerStep) + (2 * Bytes / GrainPrices.EncodedBytesPerStep);
-        _service.Apply(ExecutedGrains.CallOf<Wild>(nameof(IWild.Grow), Bytes).Encode(), default);
+        const int MaxFixedSteps = 1500; // the operation, the activation and the method
+        _service.Apply(ExecutedGrains.CallOf<UnboundedGrain>(nameof(IUnboundedGrain.Grow), Bytes).Encode(), default);
 
         var answer = _service.Query(Size);
 
         Assert.Equal($"{Bytes}", $"{answer.Result}");
-        Assert.InRange(answer.Work, Expected, Expected + 1500);
+        Assert.InRange(answer.Work, Expected, Expected + MaxFixedSteps);
     }
 
     [Fact]
     public void A_call_that_is_not_executed_leaves_no_state_id_or_reminder()
     {
-        AssertNotExecutedAfterEndlessCall(Boil);
-        _grains.Call(Boil);
+        AssertNotExecutedAfterEndlessCall(Schedule);
+        _grains.Call(Schedule);
 
         Assert.NotNull(_grains.Service.OldestWork);
     }
 
     [Fact]
-    public void Nobody_can_destroy_a_reminder_by_polling_at_the_end_of_a_request()
+    public void A_poll_at_the_end_of_an_exhausted_request_does_not_lose_a_reminder()
     {
-        _grains.Call(Boil with { Id = null });
+        _grains.Call(Schedule with { Id = null });
         _grains.Now = _grains.Clock.Next.Due;
 
         AssertNotExecutedAfterEndlessCall(GrainCall.Remind);
         _grains.Poll();
 
-        var rung = _grains.Call(ExecutedGrains.CallOf<Egg>(nameof(IEgg.Rung)));
-        Assert.Equal(("1", Instant.Never), ($"{rung}", _grains.Clock.Next.Due));
+        var ticks = _grains.Call(ExecutedGrains.CallOf<ReminderGrain>(nameof(IReminderGrain.Ticks)));
+        Assert.Equal(("1", Instant.Never), ($"{ticks}", _grains.Clock.Next.Due));
     }
 
     /// <summary>Any client may trigger due reminders, so the answer must not reveal their errors.</summary>
     [Fact]
     public void The_failure_of_a_reminder_is_not_in_the_answer_and_the_poll_ends_with_its_last_item()
     {
-        _grains.Call(Boil with { Key = "loud" });
+        _grains.Call(Schedule with { Key = "loud" });
         _grains.Now = _grains.Clock.Next.Due;
 
         Assert.Equal(["true", "NotExecuted: "], _grains.Poll().Select(static result => $"{result}").Distinct());

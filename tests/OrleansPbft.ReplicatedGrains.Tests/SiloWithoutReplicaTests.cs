@@ -25,7 +25,7 @@ public sealed class SiloWithoutReplicaTests
         );
 
     [Fact]
-    public async Task A_silo_that_lacks_the_set_up_does_not_start()
+    public async Task A_silo_without_the_required_setup_does_not_start()
     {
         var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(static async () =>
         {

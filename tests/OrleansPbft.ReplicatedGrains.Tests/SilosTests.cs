@@ -21,14 +21,14 @@ public sealed class SilosTests : IDisposable
             cluster.Silos.Single(static silo => Hosts(silo, 0)),
             TestContext.Current.CancellationToken
         );
-        var kettle = cluster
+        var counter = cluster
             .Silos.Single(static silo => Hosts(silo, 1))
             .ServiceProvider.GetRequiredService<IGrainFactory>()
-            .GetGrain<IKettle>("kitchen");
+            .GetGrain<ICounterGrain>("shared");
 
-        await kettle.Boil();
+        await counter.ScheduleReminder();
 
-        await HostTests.EventuallyAsync(kettle.HasBoiled);
+        await HostTests.EventuallyAsync(counter.WasReminded);
         var pollers = cluster
             .GetActiveSilos()
             .SelectMany(static silo => silo.ServiceProvider.GetServices<IHostedService>())
@@ -45,12 +45,12 @@ public sealed class SilosTests : IDisposable
     public async Task A_call_id_is_refused_where_a_repeated_call_may_reach_another_silo()
     {
         await using var cluster = await StartAsync();
-        var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
+        var counter = cluster.Client.GetGrain<ICounterGrain>("shared");
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => kettle.WithCallId("a").Fill(1));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => counter.WithCallId("a").Add(1));
 
         Assert.Contains("Add silo.AddPbftClient(...)", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(1, await kettle.Fill(1));
+        Assert.Equal(1, await counter.Add(1));
     }
 
     public void Dispose() => _folders.Delete(recursive: true);
@@ -67,7 +67,7 @@ public sealed class SilosTests : IDisposable
                     silo.AddPbftReplica(
                         MemberFolder.Make(_folders, file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])
                     ),
-                    typeof(Kettle)
+                    typeof(CounterGrain)
                 )
         );
         var cluster = builder.Build();

@@ -9,11 +9,11 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class StateViewTests
 {
     private readonly GrainClasses _classes = new(
-        [typeof(Herald), typeof(Larder)],
+        [typeof(ImpureConstructorGrain), typeof(ProjectedGrain)],
         new ServiceCollection().BuildServiceProvider()
     );
 
-    public interface IHerald : IReplicatedGrain, IGrainWithStringKey
+    public interface IImpureConstructorGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<string> Describe();
     }
@@ -32,7 +32,11 @@ public sealed class StateViewTests
     {
         using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
 
-        var json = new StateView(read, "Read").ToJson(_classes.Get("Herald"), new("Herald", key), RecordOf(stored));
+        var json = new StateView(read, "Read").ToJson(
+            _classes.Get("ImpureConstructorGrain"),
+            new("ImpureConstructorGrain", key),
+            RecordOf(stored)
+        );
 
         Assert.Equal($$"""{"$fields":{{shown}}}""", Encoding.UTF8.GetString(json));
         Assert.Equal(0, read.State.Revision);
@@ -42,11 +46,11 @@ public sealed class StateViewTests
     public void A_value_that_cannot_be_converted_does_not_fail_its_page()
     {
         using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
-        read.State.PutBytes("Herald/broken", RecordOf("{}"));
-        read.State.PutBytes("Herald/mistyped", RecordOf("""{"fee":"x"}"""));
-        read.State.PutBytes("Herald/plain", RecordOf("{}"));
+        read.State.PutBytes("ImpureConstructorGrain/broken", RecordOf("{}"));
+        read.State.PutBytes("ImpureConstructorGrain/mistyped", RecordOf("""{"fee":"x"}"""));
+        read.State.PutBytes("ImpureConstructorGrain/plain", RecordOf("{}"));
 
-        var page = new FeedQuery(read, [new(_classes.Get("Herald"), Facet: null)]).Scan("");
+        var page = new FeedQuery(read, [new(_classes.Get("ImpureConstructorGrain"), Facet: null)]).Scan("");
 
         Assert.Matches(
             "(?s)broken.*throws FormatException.*mistyped.*is not a valid.*plain.*fee\u0005",
@@ -60,7 +64,10 @@ public sealed class StateViewTests
         using var read = new GrainTransaction(_classes, new(new()), operation: null, caller: null, new());
         read.State.PutBytes("Secret/a", RecordOf("""{"fee":1}"""));
 
-        var part = new FeedQuery(read, [new(_classes.Get("Herald"), Facet: null)]).ReadPart("Secret/a", offset: 0);
+        var part = new FeedQuery(read, [new(_classes.Get("ImpureConstructorGrain"), Facet: null)]).ReadPart(
+            "Secret/a",
+            offset: 0
+        );
 
         Assert.Equal(new ValuePart(null, 0, null, null), part);
     }
@@ -68,7 +75,7 @@ public sealed class StateViewTests
     [Fact]
     public void A_projection_decodes_sets_with_a_comparer_whose_collisions_no_client_can_choose()
     {
-        var codec = Codecs.For(typeof(Herald).Assembly).Of<HashSet<long>>();
+        var codec = Codecs.For(typeof(ImpureConstructorGrain).Assembly).Of<HashSet<long>>();
 
         var set = new ValueReader(References: null).ReadFeed(codec, StoredForm.FromJson("[1,2]"u8));
 
@@ -90,9 +97,12 @@ public sealed class StateViewTests
     [Fact]
     public void The_conversions_of_several_large_values_are_kept_within_the_cache_and_charged_the_same()
     {
+        const int Chars = 200_000;
+        const int Expected = 2 * 2 * Chars; // two grains, each with its stored and its converted value
+        const int MaxOverheadBytes = 10_000;
         var cache = new DecodedStateCache();
-        var larder = _classes.Get("Larder");
-        var source = new FeedSource(larder, larder.Facets.Single(static facet => !facet.IsCollection));
+        var grainClass = _classes.Get("ProjectedGrain");
+        var source = new FeedSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
         var first = Read("a", 'x');
         var second = Read("b", 'x');
 
@@ -100,11 +110,11 @@ public sealed class StateViewTests
         Assert.Same(second.Bytes, Read("b", 'x').Bytes);
         Assert.Equal(first.Steps, Read("a", 'x').Steps);
         Assert.NotEqual(first.Bytes, Read("a", 'y').Bytes);
-        Assert.InRange(cache.Bytes, 800_000, 810_000);
+        Assert.InRange(cache.Bytes, Expected, Expected + MaxOverheadBytes);
 
         (byte[] Bytes, int Steps) Read(string key, char letter)
         {
-            var state = new LarderState { Label = new(letter, 200_000) };
+            var state = new ProjectedState { Label = new(letter, Chars) };
             var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
             var budget = new CallBudget();
             cache.BeginTransaction();
@@ -112,7 +122,11 @@ public sealed class StateViewTests
             {
                 DecodedStates = cache,
             };
-            var value = new StateView(read, "Read").ToFeedCached(source, FeedLocation.Parse($"Larder/{key}"), stored);
+            var value = new StateView(read, "Read").ToFeedCached(
+                source,
+                FeedLocation.Parse($"ProjectedGrain/{key}"),
+                stored
+            );
             return (value.Bytes!, budget.Steps);
         }
     }
@@ -120,11 +134,11 @@ public sealed class StateViewTests
     [Fact]
     public void A_large_value_is_loaded_once_for_all_its_parts_unless_they_are_ordered()
     {
-        const string Key = "Larder/a";
+        const string Key = "ProjectedGrain/a";
         var (cache, store) = (new DecodedStateCache(), new OrderedStore());
-        var larder = _classes.Get("Larder");
-        var source = new FeedSource(larder, larder.Facets.Single(static facet => !facet.IsCollection));
-        var state = new LarderState { Label = new('x', 1_000_000) };
+        var grainClass = _classes.Get("ProjectedGrain");
+        var source = new FeedSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
+        var state = new ProjectedState { Label = new('x', 1_000_000) };
         var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
         new ServiceState(store).PutBytes(Key, GrainRecord.Join([(source.Member, stored)]));
         store.BytesVisited = 0;
@@ -142,7 +156,7 @@ public sealed class StateViewTests
         Assert.NotNull(Ask(source, ReadSecond, new GrainOperation(new(new(1), new(1), new(1), 0, 1))).Bytes);
         Assert.Equal(2 * oneLoad, store.BytesVisited);
 
-        Assert.Null(Ask(source with { Grain = _classes.Get("Herald") }, ReadSecond).Bytes);
+        Assert.Null(Ask(source with { Grain = _classes.Get("ImpureConstructorGrain") }, ReadSecond).Bytes);
         Assert.Null(Ask(source, static feed => feed.ReadFurtherPart(Key, offset: 1, digest: "other")).Bytes);
 
         ValuePart ReadSecond(FeedQuery feed) => feed.ReadFurtherPart(Key, FeedQuery.PageBytes, first.Digest!);
@@ -166,9 +180,9 @@ public sealed class StateViewTests
         public bool HasWon { get; } = Random.Shared.Next(1000) == 0;
     }
 
-    public sealed class Herald : ReplicatedGrain, IHerald
+    public sealed class ImpureConstructorGrain : ReplicatedGrain, IImpureConstructorGrain
     {
-        public Herald()
+        public ImpureConstructorGrain()
         {
             Fee = Key switch
             {

@@ -29,7 +29,7 @@ public sealed class StorageTests : IDisposable
             default,
             _storage,
             cacheBytes: 0,
-            new ReplicatedGrainService(new([typeof(Pantry)], new ServiceCollection().BuildServiceProvider()))
+            new ReplicatedGrainService(new([typeof(QuotaGrain)], new ServiceCollection().BuildServiceProvider()))
         );
 
     public void Dispose() => _directory.Delete(recursive: true);
@@ -37,21 +37,21 @@ public sealed class StorageTests : IDisposable
     [Fact]
     public void A_full_state_refuses_calls_that_grow_it_until_something_is_deleted()
     {
-        Execute(Call("a", "Stock", 100));
+        Execute(Call("a", "Resize", 100));
         Fill();
         var size = _state.Size;
 
-        Assert.Equal([Refused], Execute(Call("new", "Stock", 1)));
-        Assert.Equal([Refused], Execute(Call("a", "Stock", 101)));
+        Assert.Equal([Refused], Execute(Call("new", "Resize", 1)));
+        Assert.Equal([Refused], Execute(Call("a", "Resize", 101)));
         Assert.Equal(size, _state.Size);
         Assert.Equal(
             ["100", Refused, "99"],
-            Execute(Call("a", "Length"), Call("a", "Stock", 101), Call("a", "Stock", 99))
+            Execute(Call("a", "Length"), Call("a", "Resize", 101), Call("a", "Resize", 99))
         );
         Assert.Equal(["99"], Query(Call("a", "Length")));
 
         Execute(Call("large", "Clear"));
-        Assert.Equal(["101"], Execute(Call("a", "Stock", 101)));
+        Assert.Equal(["101"], Execute(Call("a", "Resize", 101)));
     }
 
     [Theory]
@@ -60,7 +60,7 @@ public sealed class StorageTests : IDisposable
     public void The_key_that_is_prefetched_for_a_call_is_that_of_its_grain(string key)
     {
         var service = (IPrefetchedService)_state.Services[0];
-        var call = Call(key, "Stock", 1);
+        var call = Call(key, "Resize", 1);
         var operation = call.Encode();
         Execute(call);
 
@@ -74,12 +74,16 @@ public sealed class StorageTests : IDisposable
 
     [Theory]
     [InlineData("{")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":""}""")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"id":"a","user":{"name":null,"roles":[]}}""")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":null}""")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a"}}""")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a","roles":[[]]}}""")]
-    [InlineData("""{"grain":"Pantry","key":"x","call":"Clear","args":[],"user":{"name":"a","name":"b","roles":[]}}""")]
+    [InlineData("""{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"id":""}""")]
+    [InlineData(
+        """{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"id":"a","user":{"name":null,"roles":[]}}"""
+    )]
+    [InlineData("""{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"user":null}""")]
+    [InlineData("""{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"user":{"name":"a"}}""")]
+    [InlineData("""{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"user":{"name":"a","roles":[[]]}}""")]
+    [InlineData(
+        """{"grain":"QuotaGrain","key":"x","call":"Clear","args":[],"user":{"name":"a","name":"b","roles":[]}}"""
+    )]
     public void The_prefetch_skips_tokens_oversized_keys_and_the_sender_of_a_malformed_call(string malformed)
     {
         (ClientId, ReadOnlyMemory<byte>)[] operations =
@@ -94,13 +98,16 @@ public sealed class StorageTests : IDisposable
 
         var rounds = ((IPrefetchedService)_state.Services[0]).PredictKeys(operations, _state.Caches[0]);
 
-        Assert.Equal(["Pantry/a", "Pantry/c"], rounds.SelectMany(static keys => keys).Select(Encoding.UTF8.GetString));
+        Assert.Equal(
+            ["QuotaGrain/a", "QuotaGrain/c"],
+            rounds.SelectMany(static keys => keys).Select(Encoding.UTF8.GetString)
+        );
     }
 
     [Fact]
-    public void A_refused_call_does_not_use_up_its_id_and_an_earlier_one_keeps_its_answer()
+    public void A_refused_call_does_not_use_up_its_id_and_an_earlier_call_keeps_its_answer()
     {
-        var (earlier, later) = (Call("a", "Stock", 1) with { Id = "1" }, Call("a", "Stock", 2) with { Id = "2" });
+        var (earlier, later) = (Call("a", "Resize", 1) with { Id = "1" }, Call("a", "Resize", 2) with { Id = "2" });
         Execute(earlier);
         Fill();
 
@@ -111,9 +118,9 @@ public sealed class StorageTests : IDisposable
     }
 
     [Fact]
-    public void A_reminder_that_grows_a_full_state_fails_alone_and_comes_again()
+    public void A_reminder_that_grows_a_full_state_fails_alone_and_is_retried()
     {
-        Execute(Call("grows", "StockLater", 500), Call("shrinks", "Stock", 9), Call("shrinks", "StockLater", 5));
+        Execute(Call("grows", "ResizeLater", 500), Call("shrinks", "Resize", 9), Call("shrinks", "ResizeLater", 5));
         Fill();
 
         Execute(GrainCall.Remind, GrainCall.Remind);
@@ -127,10 +134,10 @@ public sealed class StorageTests : IDisposable
     [Fact]
     public void A_one_way_call_that_was_accepted_runs_although_the_state_is_full()
     {
-        Execute(Call("a", "Order", "b", 500));
+        Execute(Call("a", "ResizeOther", "b", 500));
         Fill();
 
-        Assert.Contains("[AllowWhenFull]", Execute(Call("a", "Order", "c", 500))[0], StringComparison.Ordinal);
+        Assert.Contains("[AllowWhenFull]", Execute(Call("a", "ResizeOther", "c", 500))[0], StringComparison.Ordinal);
         Execute(GrainCall.Remind);
 
         Assert.Equal(["500", "0"], Query(Call("b", "Length"), Call("c", "Length")));
@@ -142,11 +149,16 @@ public sealed class StorageTests : IDisposable
     public void A_grain_that_catches_the_exception_of_a_damaged_row_gives_no_result(bool isOrdered)
     {
         var peek = Call("a", "Peek", "m");
-        Execute(Call("a", "Stock", 3000), Call("b", "Stock", 3000), Call("m", "Stock", 9000), Call("z", "Stock", 3000));
+        Execute(
+            Call("a", "Resize", 3000),
+            Call("b", "Resize", 3000),
+            Call("m", "Resize", 9000),
+            Call("z", "Resize", 3000)
+        );
         var sound = _state.TakeSnapshot();
         Assert.True(_state.Store.Save(sound) && _state.Restore(sound));
-        var row = sound.Rows.Scan(1, KeyRange.All).Single(static one => one.Size > 9000);
-        _storage.Rot(1, row.KeySpan);
+        var row = sound.Rows.Scan(1, KeyRange.All).Single(static stored => stored.Size > 9000);
+        _storage.MakeUnreadable(1, row.KeySpan);
         Assert.Equal(["3000"], Query(Call("a", "Length"))); // so the grain itself can run
 
         Assert.Empty(isOrdered ? Execute(peek) : Query(peek));
@@ -162,23 +174,23 @@ public sealed class StorageTests : IDisposable
     [Trait("Category", "Nightly")]
     public async Task A_local_cluster_gets_a_larger_quota_by_a_restart()
     {
-        await RunAsync(quota: 1, static async pantry =>
+        await RunAsync(quota: 1, static async grain =>
         {
-            await pantry.Stock(MiB / 2);
-            await pantry.Stock(MiB);
-            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => pantry.Stock(MiB + 1));
+            await grain.Resize(MiB / 2);
+            await grain.Resize(MiB);
+            var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Resize(MiB + 1));
             Assert.Equal(StateQuota.Refusal, refusal.Message);
         });
 
-        await RunAsync(quota: 2, static async pantry =>
+        await RunAsync(quota: 2, static async grain =>
         {
-            Assert.Equal(MiB, await pantry.Length()); // the refused call was not executed again
-            Assert.Equal(MiB + 1, await pantry.Stock(MiB + 1));
+            Assert.Equal(MiB, await grain.Length()); // the refused call was not executed again
+            Assert.Equal(MiB + 1, await grain.Resize(MiB + 1));
         });
 
-        async Task RunAsync(int quota, Func<IPantry, Task> use)
+        async Task RunAsync(int quota, Func<IQuotaGrain, Task> use)
         {
-            using var silo = await HostTests.StartAsync(typeof(Pantry), options =>
+            using var silo = await HostTests.StartAsync(typeof(QuotaGrain), options =>
             {
                 options.JournalDirectory = _directory.FullName;
                 options.Protocol = options.Protocol with
@@ -188,13 +200,18 @@ public sealed class StorageTests : IDisposable
                     LogWindow = 16,
                 };
             });
-            await use(silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IPantry>("a"));
+            await use(silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IQuotaGrain>("a"));
             await silo.StopAsync(TestContext.Current.CancellationToken);
         }
     }
 
     private static GrainCall Call(string key, string method, params object[] args) =>
-        new(nameof(Pantry), key, method, [.. args.Select(static one => JsonSerializer.SerializeToElement(one))]);
+        new(
+            nameof(QuotaGrain),
+            key,
+            method,
+            [.. args.Select(static argument => JsonSerializer.SerializeToElement(argument))]
+        );
 
     private static ImmutableArray<ReadOnlyMemory<byte>> Encode(GrainCall[] calls) =>
         [.. calls.Select(static call => call.Encode())];
@@ -208,8 +225,8 @@ public sealed class StorageTests : IDisposable
     /// <summary>Uses up the quota, which is more than one call may write.</summary>
     private void Fill()
     {
-        Execute(Call("large", "Stock", MiB / 2));
-        Assert.Equal([$"{MiB}"], Execute(Call("large", "Stock", MiB)));
+        Execute(Call("large", "Resize", MiB / 2));
+        Assert.Equal([$"{MiB}"], Execute(Call("large", "Resize", MiB)));
     }
 
     /// <summary>Executes calls as one batch, a second after the last. Without a reply there are no results.</summary>
@@ -232,19 +249,19 @@ public sealed class StorageTests : IDisposable
     }
 }
 
-public interface IPantry : IReplicatedGrain, IGrainWithStringKey
+public interface IQuotaGrain : IReplicatedGrain, IGrainWithStringKey
 {
     [AllowWhenFull]
-    Task<int> Stock(int length);
+    Task<int> Resize(int length);
 
-    /// <summary>Stocks the pantry later, from a reminder.</summary>
-    Task StockLater(int length);
+    /// <summary>Resizes the state later, from a reminder.</summary>
+    Task ResizeLater(int length);
 
-    /// <summary>Stocks another pantry in a one-way call.</summary>
-    Task Order(string other, int length);
+    /// <summary>Resizes the state of another grain in a one-way call.</summary>
+    Task ResizeOther(string other, int length);
 
     [OneWay]
-    Task Deliver(int length);
+    Task ResizeOneWay(int length);
 
     [AllowWhenFull]
     Task Clear();
@@ -252,44 +269,44 @@ public interface IPantry : IReplicatedGrain, IGrainWithStringKey
     [ReadOnly]
     Task<int> Length();
 
-    /// <summary>The length of another pantry; -1 after any exception.</summary>
+    /// <summary>The length of another grain; -1 after any exception.</summary>
     [ReadOnly]
     Task<int> Peek(string other);
 }
 
-public sealed class PantryState
+public sealed class QuotaState
 {
-    public string Goods { get; set; } = "";
+    public string Text { get; set; } = "";
 
     public int Planned { get; set; }
 }
 
-public sealed class Pantry : ReplicatedGrain<PantryState>, IPantry, IRemindable
+public sealed class QuotaGrain : ReplicatedGrain<QuotaState>, IQuotaGrain, IRemindable
 {
-    public Task<int> Stock(int length) => Task.FromResult((State.Goods = new('x', length)).Length);
+    public Task<int> Resize(int length) => Task.FromResult((State.Text = new('x', length)).Length);
 
-    public Task StockLater(int length)
+    public Task ResizeLater(int length)
     {
         State.Planned = length;
-        return RegisterOrUpdateReminder("stock", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        return RegisterOrUpdateReminder("resize", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
     }
 
     [AllowWhenFull]
-    public Task ReceiveReminder(string reminderName, TickStatus status) => Stock(State.Planned);
+    public Task ReceiveReminder(string reminderName, TickStatus status) => Resize(State.Planned);
 
-    public Task Order(string other, int length) => GrainFactory.GetGrain<IPantry>(other).Deliver(length);
+    public Task ResizeOther(string other, int length) => GrainFactory.GetGrain<IQuotaGrain>(other).ResizeOneWay(length);
 
-    public Task Deliver(int length) => Stock(length);
+    public Task ResizeOneWay(int length) => Resize(length);
 
     public Task Clear() => ClearStateAsync();
 
-    public Task<int> Length() => Task.FromResult(State.Goods.Length);
+    public Task<int> Length() => Task.FromResult(State.Text.Length);
 
     public async Task<int> Peek(string other)
     {
         try
         {
-            return await GrainFactory.GetGrain<IPantry>(other).Length();
+            return await GrainFactory.GetGrain<IQuotaGrain>(other).Length();
         }
         catch (Exception)
         {

@@ -74,7 +74,7 @@ public sealed class StoredFormTests
     }
 
     [Fact]
-    public void The_members_of_the_library_s_records_are_those_of_the_specification()
+    public void The_members_of_built_in_records_match_the_specification()
     {
         Type[] records =
         [
@@ -96,7 +96,7 @@ public sealed class StoredFormTests
     }
 
     [Fact]
-    public void The_elements_of_the_library_s_arrays_are_those_of_the_specification()
+    public void The_elements_of_built_in_arrays_match_the_specification()
     {
         var page = File.ReadAllText(Path.Combine(OrleansPbft.Tests.Repository.Root, "docs/reference/stored-format.md"));
         var shapes = typeof(StoredEvent)
@@ -132,7 +132,7 @@ public sealed class StoredFormTests
         );
 
     [Fact]
-    public void What_is_too_deep_is_neither_written_nor_read()
+    public void A_value_that_is_nested_too_deeply_is_neither_written_nor_read()
     {
         var deepest = Enumerable.Range(1, 26).Aggregate(new Link(null), static (inner, _) => new(inner));
         byte[] hostile =

@@ -13,69 +13,69 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class StreamTests
 {
     private readonly ReplicatedGrainTester _grains = new(
-        typeof(Radio),
-        typeof(PirateRadio),
-        typeof(Listener),
-        typeof(Recorder),
-        typeof(Transcript)
+        typeof(ProducerGrain),
+        typeof(UnreadableProducerGrain),
+        typeof(ExplicitSubscriberGrain),
+        typeof(ImplicitSubscriberGrain),
+        typeof(ImplicitObserverGrain)
     );
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private IRadio Jazz => _grains.GetGrain<IRadio>("jazz");
+    private IProducerGrain Producer => _grains.GetGrain<IProducerGrain>("jazz");
 
-    private IListener Ada => _grains.GetGrain<IListener>("ada");
+    private IExplicitSubscriberGrain Subscriber => _grains.GetGrain<IExplicitSubscriberGrain>("ada");
 
     [Fact]
-    public async Task Replicated_subscribers_get_what_was_committed_once_and_in_order()
+    public async Task Replicated_subscribers_get_committed_items_once_and_in_order()
     {
-        await Jazz.Play("before");
-        await Ada.TuneIn("jazz");
-        await Ada.TuneIn("jazz");
+        await Producer.Send("before");
+        await Subscriber.Subscribe("jazz");
+        await Subscriber.Subscribe("jazz");
 
-        await Jazz.Play("a", "b");
-        await Assert.ThrowsAsync<InvalidOperationException>(() => Jazz.PlayAndFail("lost"));
-        await _grains.GetGrain<IRadio>("rock").Play("other");
-        await Jazz.Play("c");
+        await Producer.Send("a", "b");
+        await Assert.ThrowsAsync<InvalidOperationException>(() => Producer.SendAndFail("lost"));
+        await _grains.GetGrain<IProducerGrain>("rock").Send("other");
+        await Producer.Send("c");
         _grains.RunReminders();
         _grains.RunReminders();
 
-        Assert.Equal("a b c", await Ada.Heard());
-        Assert.Equal("before a b c", await _grains.GetGrain<IRecorder>("jazz").Heard());
-        Assert.Equal("before a b c", await _grains.GetGrain<ITranscript>("jazz").Heard());
-        Assert.Equal("other", await _grains.GetGrain<IRecorder>("rock").Heard());
+        Assert.Equal("a b c", await Subscriber.Received());
+        Assert.Equal("before a b c", await _grains.GetGrain<IImplicitSubscriberGrain>("jazz").Received());
+        Assert.Equal("before a b c", await _grains.GetGrain<IImplicitObserverGrain>("jazz").Received());
+        Assert.Equal("other", await _grains.GetGrain<IImplicitSubscriberGrain>("rock").Received());
     }
 
     [Fact]
-    public async Task A_waiting_item_goes_to_the_grains_that_subscribed_before_it_and_still_do()
+    public async Task A_pending_item_goes_only_to_grains_that_subscribed_earlier_and_are_still_subscribed()
     {
-        var listeners = "abcde".Select(key => _grains.GetGrain<IListener>($"{key}")).ToArray();
-        foreach (var listener in listeners.Where(static (_, index) => index != 2))
-            await listener.TuneIn("jazz");
-        await Jazz.Play("early");
+        var subscribers = "abcde".Select(key => _grains.GetGrain<IExplicitSubscriberGrain>($"{key}")).ToArray();
+        foreach (var subscriber in subscribers.Where(static (_, index) => index != 2))
+            await subscriber.Subscribe("jazz");
+        await Producer.Send("early");
 
-        await listeners[0].TuneOut();
-        await listeners[2].TuneIn("jazz");
-        await listeners[3].TuneIn("jazz"); // again
-        await Jazz.Play("late");
+        await subscribers[0].Unsubscribe();
+        await subscribers[2].Subscribe("jazz");
+        await subscribers[3].Subscribe("jazz"); // again
+        await Producer.Send("late");
         _grains.RunReminders();
 
         Assert.Equal(
             ["", "early late", "late", "early late", "early late"],
-            await Task.WhenAll(listeners.Select(static listener => listener.Heard()))
+            await Task.WhenAll(subscribers.Select(static subscriber => subscriber.Received()))
         );
     }
 
     [Fact]
-    public async Task A_subscriber_that_fails_on_an_item_is_told_so_before_the_next_one()
+    public async Task A_subscriber_that_fails_on_an_item_gets_the_error_before_the_next_item()
     {
-        await Ada.TuneIn("jazz");
-        await Jazz.Play("a", "noise", "b");
+        await Subscriber.Subscribe("jazz");
+        await Producer.Send("a", "invalid", "b");
 
         Assert.Throws<PbftOperationException>(_grains.RunReminders);
 
-        Assert.Equal("a error b", await Ada.Heard());
-        Assert.Equal("a noise b", await _grains.GetGrain<IRecorder>("jazz").Heard());
+        Assert.Equal("a error b", await Subscriber.Received());
+        Assert.Equal("a invalid b", await _grains.GetGrain<IImplicitSubscriberGrain>("jazz").Received());
     }
 
     [Theory]
@@ -83,14 +83,14 @@ public sealed class StreamTests
     [InlineData(true)]
     public async Task A_subscription_ends_by_its_handle_or_with_its_grain(bool isDeleted)
     {
-        await Ada.TuneIn("jazz");
-        await Jazz.Play("under way");
+        await Subscriber.Subscribe("jazz");
+        await Producer.Send("under way");
 
-        await (isDeleted ? Ada.Leave() : Ada.TuneOut());
-        await Jazz.Play("later");
+        await (isDeleted ? Subscriber.Delete() : Subscriber.Unsubscribe());
+        await Producer.Send("later");
         _grains.RunReminders();
 
-        Assert.Equal("", await Ada.Heard());
+        Assert.Equal("", await Subscriber.Received());
         Assert.DoesNotContain("~subscri", _grains.Export(), StringComparison.Ordinal);
     }
 
@@ -99,12 +99,12 @@ public sealed class StreamTests
     {
         Assert.Contains(
             "cannot be a lambda",
-            (await Assert.ThrowsAsync<PbftOperationException>(Ada.TuneInWithLambda)).Message,
+            (await Assert.ThrowsAsync<PbftOperationException>(Subscriber.SubscribeWithLambda)).Message,
             StringComparison.Ordinal
         );
         Assert.Contains(
             "ReadOnly",
-            (await Assert.ThrowsAsync<PbftOperationException>(Jazz.PlayInRead)).Message,
+            (await Assert.ThrowsAsync<PbftOperationException>(Producer.SendInRead)).Message,
             StringComparison.Ordinal
         );
     }
@@ -112,28 +112,28 @@ public sealed class StreamTests
     [Fact]
     public async Task An_upgrade_must_keep_the_callback_of_a_subscription()
     {
-        await Ada.TuneIn("jazz");
+        await Subscriber.Subscribe("jazz");
 
         var refusal = Assert.Throws<InvalidDataException>(() =>
-            _grains.Import(_grains.Export().Replace("OnSong", "OnTune", StringComparison.Ordinal))
+            _grains.Import(_grains.Export().Replace("OnItem", "OnRenamed", StringComparison.Ordinal))
         );
 
-        Assert.Contains("no longer has the callback OnTune", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("no longer has the callback OnRenamed", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_client_resumes_after_its_token()
     {
-        await Jazz.Play("before");
+        await Producer.Send("before");
         var (first, second) = (new Inbox(), new Inbox());
-        var subscription = await SongsOf(_grains, "jazz").SubscribeAsync(first);
-        await Jazz.Play("a", "b");
-        await _grains.GetGrain<IRadio>("rock").Play("other");
+        var subscription = await StreamOf(_grains, "jazz").SubscribeAsync(first);
+        await Producer.Send("a", "b");
+        await _grains.GetGrain<IProducerGrain>("rock").Send("other");
         var a = await first.NextAsync();
         await subscription.UnsubscribeAsync();
-        await Jazz.Play("c");
+        await Producer.Send("c");
 
-        subscription = await SongsOf(_grains, "jazz").SubscribeAsync(second, a.Token);
+        subscription = await StreamOf(_grains, "jazz").SubscribeAsync(second, a.Token);
 
         Assert.Equal(("a", "b", "c"), (a.Item, (await second.NextAsync()).Item, (await second.NextAsync()).Item));
         await subscription.UnsubscribeAsync();
@@ -142,12 +142,12 @@ public sealed class StreamTests
     [Fact]
     public async Task A_client_that_may_not_read_a_publisher_gets_an_error_in_place_of_its_item()
     {
-        await Jazz.Play("before");
-        await _grains.GetGrain<IPirateRadio>("jazz").Play("secret");
-        await Jazz.Play("after");
+        await Producer.Send("before");
+        await _grains.GetGrain<IUnreadableProducerGrain>("jazz").Send("secret");
+        await Producer.Send("after");
         var inbox = new Inbox();
 
-        await SongsOf(_grains, "jazz").SubscribeAsync(inbox, new EventSequenceTokenV2(0, 0));
+        await StreamOf(_grains, "jazz").SubscribeAsync(inbox, new EventSequenceTokenV2(0, 0));
 
         Assert.Equal("before", (await inbox.NextAsync()).Item);
         var advice = (await Assert.ThrowsAsync<UnauthorizedAccessException>(inbox.NextAsync)).Message.Split(
@@ -159,7 +159,7 @@ public sealed class StreamTests
             long.Parse(advice[^3], provider: null),
             int.Parse(advice[^2], provider: null)
         );
-        var subscription = await SongsOf(_grains, "jazz").SubscribeAsync(inbox, token);
+        var subscription = await StreamOf(_grains, "jazz").SubscribeAsync(inbox, token);
         Assert.Equal("after", (await inbox.NextAsync()).Item);
         await subscription.UnsubscribeAsync();
     }
@@ -168,7 +168,7 @@ public sealed class StreamTests
     public async Task An_item_that_is_being_handled_does_not_come_again_after_a_resumption()
     {
         var (begun, released, inbox) = (new TaskCompletionSource(), new TaskCompletionSource(), new Inbox());
-        var first = await SongsOf(_grains, "jazz")
+        var first = await StreamOf(_grains, "jazz")
             .SubscribeAsync(
                 (_, _) =>
                 {
@@ -177,7 +177,7 @@ public sealed class StreamTests
                 },
                 static failure => Task.FromException(failure)
             );
-        await Jazz.Play("a", "b");
+        await Producer.Send("a", "b");
         await begun.Task.InTime();
 
         var second = await first.ResumeAsync(inbox);
@@ -192,13 +192,16 @@ public sealed class StreamTests
     public async Task Subscribers_cannot_make_the_largest_item_too_expensive()
     {
         for (var i = 0; i < Subscriptions.MaxSubscribers; i++)
-            await _grains.GetGrain<IListener>($"{i}".PadLeft(1000)).TuneIn("jazz");
+            await _grains.GetGrain<IExplicitSubscriberGrain>($"{i}".PadLeft(1000)).Subscribe("jazz");
 
-        await Assert.ThrowsAsync<PbftOperationException>(() => Ada.TuneIn("jazz"));
-        await Jazz.Play(new string('a', 16_000));
+        await Assert.ThrowsAsync<PbftOperationException>(() => Subscriber.Subscribe("jazz"));
+        await Producer.Send(new string('a', 16_000));
         _grains.RunReminders();
         for (var i = 0; i < Subscriptions.MaxSubscribers; i++)
-            Assert.Equal(16_000, (await _grains.GetGrain<IListener>($"{i}".PadLeft(1000)).Heard()).Length);
+            Assert.Equal(
+                16_000,
+                (await _grains.GetGrain<IExplicitSubscriberGrain>($"{i}".PadLeft(1000)).Received()).Length
+            );
     }
 
     [Fact]
@@ -206,31 +209,31 @@ public sealed class StreamTests
     public async Task A_slow_client_gets_an_error_for_its_gap_and_a_quiet_stream_resumes()
     {
         var quiet = new Inbox();
-        var subscription = await SongsOf(_grains, "folk").SubscribeAsync(quiet);
-        await _grains.GetGrain<IRadio>("folk").Play("first");
+        var subscription = await StreamOf(_grains, "folk").SubscribeAsync(quiet);
+        await _grains.GetGrain<IProducerGrain>("folk").Send("first");
         var first = await quiet.NextAsync();
         await subscription.UnsubscribeAsync();
         var (slow, released) = (new Inbox(), new TaskCompletionSource());
-        await SongsOf(_grains, "jazz")
+        await StreamOf(_grains, "jazz")
             .SubscribeAsync(
-                async (song, token) =>
+                async (item, token) =>
                 {
-                    await slow.OnNextAsync(song, token);
+                    await slow.OnNextAsync(item, token);
                     await released.Task;
                 },
                 slow.OnErrorAsync
             );
-        await Jazz.Play("a");
+        await Producer.Send("a");
         await slow.NextAsync();
-        await Jazz.Play("missed");
+        await Producer.Send("missed");
 
         for (var bytes = 0; bytes <= EventLog.MaxBytes; bytes += 15 * 15_000)
-            await _grains.GetGrain<IRadio>("rock").Repeat(new('x', 15_000), 15);
+            await _grains.GetGrain<IProducerGrain>("rock").Repeat(new('x', 15_000), 15);
         released.SetResult();
 
         var gap = await Assert.ThrowsAsync<PbftEventsExpiredException>(slow.NextAsync);
-        await Jazz.Play("kept");
-        await _grains.GetGrain<IRadio>("folk").Play("second");
+        await Producer.Send("kept");
+        await _grains.GetGrain<IProducerGrain>("folk").Send("second");
         Assert.Equal("kept", (await ReadNextAsync("jazz", gap.ResumeAfter.ToStreamToken())).Item);
         Assert.Equal("second", (await ReadNextAsync("folk", first.Token)).Item);
     }
@@ -238,10 +241,10 @@ public sealed class StreamTests
     [Fact]
     public async Task A_subscription_has_a_token_before_its_first_item_and_after_each()
     {
-        await Jazz.Play("before");
-        var subscription = await SongsOf(_grains, "jazz").SubscribeAsync(new Inbox());
+        await Producer.Send("before");
+        var subscription = await StreamOf(_grains, "jazz").SubscribeAsync(new Inbox());
         var start = subscription.GetCurrentToken();
-        await Jazz.Play("a");
+        await Producer.Send("a");
 
         var (item, token) = await ReadNextAsync("jazz", start);
 
@@ -253,17 +256,17 @@ public sealed class StreamTests
     [Fact]
     public async Task The_token_of_a_lost_item_is_refused_and_that_of_a_surviving_item_resumes()
     {
-        await Jazz.Play("survivor");
+        await Producer.Send("survivor");
         var backup = _grains.Export();
-        await Jazz.Play("lost");
+        await Producer.Send("lost");
         var survivor = await ReadNextAsync("jazz", new EventSequenceTokenV2(0, 0));
         var lost = await ReadNextAsync("jazz", survivor.Token);
 
         _grains.Import(backup);
-        await Jazz.Play("new");
+        await Producer.Send("new");
 
         var refusal = await Assert.ThrowsAsync<PbftEventsExpiredException>(() => ReadNextAsync("jazz", lost.Token));
-        await Jazz.Play("later");
+        await Producer.Send("later");
         Assert.Equal("later", (await ReadNextAsync("jazz", refusal.ResumeAfter.ToStreamToken())).Item);
         Assert.Equal("new", (await ReadNextAsync("jazz", survivor.Token)).Item);
     }
@@ -272,7 +275,7 @@ public sealed class StreamTests
     [Trait("Category", "Long")]
     public async Task The_replicas_wake_a_subscriber_only_for_its_own_stream()
     {
-        using var silo = await HostTests.StartAsync(typeof(Radio));
+        using var silo = await HostTests.StartAsync(typeof(ProducerGrain));
         var (grains, inbox) = (silo.Services.GetRequiredService<IGrainFactory>(), new Inbox());
         await using var client = await PbftClient.ConnectAsync(
             new PbftClientOptions { Key = KeyPair.Create() }.UseOrleans(
@@ -281,11 +284,11 @@ public sealed class StreamTests
             TestContext.Current.CancellationToken
         );
         var (counted, began) = (new CountedClient(client, new()), TimeProvider.System.GetTimestamp());
-        var subscription = await SongsOf(counted, "jazz").SubscribeAsync(inbox);
+        var subscription = await StreamOf(counted, "jazz").SubscribeAsync(inbox);
 
         for (var i = 0; i < 20; i++)
         {
-            await grains.GetGrain<IRadio>("rock").Play("other");
+            await grains.GetGrain<IProducerGrain>("rock").Send("other");
             await Task.Delay(50, Cancelled);
         }
 
@@ -296,15 +299,15 @@ public sealed class StreamTests
             1,
             2 + (TimeProvider.System.GetElapsedTime(began) / Core.TimeLimits.LongPoll)
         );
-        await PlayAsync().InTime(); // would time out if each item waited for a long poll to expire
+        await SendAsync().InTime(); // would time out if each item waited for a long poll to expire
         await subscription.UnsubscribeAsync();
         await silo.StopAsync(Cancelled);
 
-        async Task PlayAsync()
+        async Task SendAsync()
         {
             for (var i = 0; i < 20; i++)
             {
-                await grains.GetGrain<IRadio>("jazz").Play($"{i}");
+                await grains.GetGrain<IProducerGrain>("jazz").Send($"{i}");
                 Assert.Equal($"{i}", (await inbox.NextAsync()).Item);
             }
         }
@@ -316,35 +319,36 @@ public sealed class StreamTests
     {
         var builder = HostTests.Builder(1);
         builder.ConfigureSilo(
-            static (_, silo) => HostTests.AddGrain(silo.AddPbftLocalCluster().AddPbftStreams("radio"), typeof(Radio))
+            static (_, silo) =>
+                HostTests.AddGrain(silo.AddPbftLocalCluster().AddPbftStreams("provider"), typeof(ProducerGrain))
         );
         await using var cluster = builder.Build();
         await cluster.DeployAsync(Cancelled);
-        var (fan, inbox) = (cluster.Client.GetGrain<IFan>("jazz"), new Inbox());
-        await fan.TuneIn();
+        var (subscriber, inbox) = (cluster.Client.GetGrain<IOrdinarySubscriberGrain>("jazz"), new Inbox());
+        await subscriber.Subscribe();
         await using var web = await PbftClient.ConnectAsync(
             new PbftClientOptions().UseOrleans(cluster.Client),
             Cancelled
         );
-        var subscription = await SongsOf(web, "jazz").SubscribeAsync(inbox);
+        var subscription = await StreamOf(web, "jazz").SubscribeAsync(inbox);
 
-        await cluster.Client.GetGrain<IRadio>("jazz").Play("a", "b");
+        await cluster.Client.GetGrain<IProducerGrain>("jazz").Send("a", "b");
 
         Assert.Equal(("a", "b"), ((await inbox.NextAsync()).Item, (await inbox.NextAsync()).Item));
-        await HostTests.EventuallyAsync(async () => await fan.Heard() == "a b");
+        await HostTests.EventuallyAsync(async () => await subscriber.Received() == "a b");
         await subscription.UnsubscribeAsync();
     }
 
-    private static IAsyncStream<string> SongsOf(IPbftClient client, string station) =>
-        client.GetStreamProvider().GetStream<string>("songs", station);
+    private static IAsyncStream<string> StreamOf(IPbftClient client, string topic) =>
+        client.GetStreamProvider().GetStream<string>("items", topic);
 
     private async Task<(string Item, StreamSequenceToken? Token)> ReadNextAsync(
-        string station,
+        string topic,
         StreamSequenceToken? after
     )
     {
         var inbox = new Inbox();
-        var subscription = await SongsOf(_grains, station).SubscribeAsync(inbox, after);
+        var subscription = await StreamOf(_grains, topic).SubscribeAsync(inbox, after);
         var next = await inbox.NextAsync();
         await subscription.UnsubscribeAsync();
         return next;
@@ -397,166 +401,168 @@ public sealed class StreamTests
     }
 }
 
-public interface IRadio : IReplicatedGrain, IGrainWithStringKey
+public interface IProducerGrain : IReplicatedGrain, IGrainWithStringKey
 {
-    Task Play(params string[] songs);
+    Task Send(params string[] items);
 
-    Task Repeat(string song, int times);
+    Task Repeat(string item, int times);
 
-    Task PlayAndFail(string song);
+    Task SendAndFail(string item);
 
     [ReadOnly]
-    Task PlayInRead();
+    Task SendInRead();
 }
 
 [AllowRead(GrainData.Events)]
-public sealed class Radio : ReplicatedGrain, IRadio
+public sealed class ProducerGrain : ReplicatedGrain, IProducerGrain
 {
-    private IAsyncStream<string> Songs => this.GetStreamProvider("radio").GetStream<string>("songs", Key);
+    private IAsyncStream<string> Items => this.GetStreamProvider("provider").GetStream<string>("items", Key);
 
-    public Task Play(params string[] songs) => Songs.OnNextBatchAsync(songs);
+    public Task Send(params string[] items) => Items.OnNextBatchAsync(items);
 
-    public Task Repeat(string song, int times) => Songs.OnNextBatchAsync(Enumerable.Repeat(song, times));
+    public Task Repeat(string item, int times) => Items.OnNextBatchAsync(Enumerable.Repeat(item, times));
 
-    public async Task PlayAndFail(string song)
+    public async Task SendAndFail(string item)
     {
-        await Songs.OnNextAsync(song);
-        throw new InvalidOperationException("The power has failed.");
+        await Items.OnNextAsync(item);
+        throw new InvalidOperationException("The call has failed.");
     }
 
-    public Task PlayInRead() => Songs.OnNextAsync("read");
+    public Task SendInRead() => Items.OnNextAsync("read");
 }
 
-public interface IPirateRadio : IReplicatedGrain, IGrainWithStringKey
+public interface IUnreadableProducerGrain : IReplicatedGrain, IGrainWithStringKey
 {
-    Task Play(string song);
+    Task Send(string item);
 }
 
-public sealed class PirateRadio : ReplicatedGrain, IPirateRadio
+public sealed class UnreadableProducerGrain : ReplicatedGrain, IUnreadableProducerGrain
 {
-    public Task Play(string song) =>
-        this.GetStreamProvider("radio").GetStream<string>(StreamId.Create("songs", Key)).OnNextAsync(song);
+    public Task Send(string item) =>
+        this.GetStreamProvider("provider").GetStream<string>(StreamId.Create("items", Key)).OnNextAsync(item);
 }
 
-public interface IHearing
+public interface IReceiver
 {
-    Task<string> Heard();
+    Task<string> Received();
 }
 
-public interface IListener : IReplicatedGrain, IGrainWithStringKey, IHearing
+public interface IExplicitSubscriberGrain : IReplicatedGrain, IGrainWithStringKey, IReceiver
 {
-    Task TuneIn(string station);
+    Task Subscribe(string topic);
 
-    Task TuneInWithLambda();
+    Task SubscribeWithLambda();
 
-    Task TuneOut();
+    Task Unsubscribe();
 
-    Task Leave();
+    Task Delete();
 }
 
 /// <summary>Subscribes explicitly, with two of its methods.</summary>
-public sealed class Listener : ReplicatedGrain, IListener
+public sealed class ExplicitSubscriberGrain : ReplicatedGrain, IExplicitSubscriberGrain
 {
-    private readonly List<string> _heard = [];
+    private readonly List<string> _received = [];
     private StreamSubscriptionHandle<string>? _subscription;
 
-    public async Task TuneIn(string station) =>
-        _subscription = await this.GetStreamProvider("radio")
-            .GetStream<string>("songs", station)
-            .SubscribeAsync(OnSong, OnError);
+    public async Task Subscribe(string topic) =>
+        _subscription = await this.GetStreamProvider("provider")
+            .GetStream<string>("items", topic)
+            .SubscribeAsync(OnItem, OnError);
 
-    public Task TuneInWithLambda() =>
-        this.GetStreamProvider("radio")
-            .GetStream<string>("songs", "jazz")
-            .SubscribeAsync((song, token) => OnSong(song, token));
+    public Task SubscribeWithLambda() =>
+        this.GetStreamProvider("provider")
+            .GetStream<string>("items", "jazz")
+            .SubscribeAsync((item, token) => OnItem(item, token));
 
-    public Task TuneOut() => _subscription!.UnsubscribeAsync();
+    public Task Unsubscribe() => _subscription!.UnsubscribeAsync();
 
-    public Task Leave()
+    public Task Delete()
     {
         DeleteGrain();
         return Task.CompletedTask;
     }
 
-    public Task<string> Heard() => Task.FromResult(string.Join(' ', _heard));
+    public Task<string> Received() => Task.FromResult(string.Join(' ', _received));
 
-    private Task OnSong(string song, StreamSequenceToken? token)
+    private Task OnItem(string item, StreamSequenceToken? token)
     {
-        _heard.Add(song);
-        return song == "noise" ? throw new InvalidOperationException("That is no song.") : Task.CompletedTask;
+        _received.Add(item);
+        return item == "invalid" ? throw new InvalidOperationException("The item is invalid.") : Task.CompletedTask;
     }
 
     private Task OnError(Exception failure)
     {
-        _heard.Add(failure.Message.Contains("That is no song.", StringComparison.Ordinal) ? "error" : failure.Message);
+        _received.Add(
+            failure.Message.Contains("The item is invalid.", StringComparison.Ordinal) ? "error" : failure.Message
+        );
         return Task.CompletedTask;
     }
 }
 
-public interface IRecorder : IReplicatedGrain, IGrainWithStringKey, IHearing;
+public interface IImplicitSubscriberGrain : IReplicatedGrain, IGrainWithStringKey, IReceiver;
 
 /// <summary>Subscribes implicitly, as Orleans' documentation shows it.</summary>
-[ImplicitStreamSubscription("songs")]
-public sealed class Recorder : ReplicatedGrain, IRecorder, IStreamSubscriptionObserver
+[ImplicitStreamSubscription("items")]
+public sealed class ImplicitSubscriberGrain : ReplicatedGrain, IImplicitSubscriberGrain, IStreamSubscriptionObserver
 {
-    private readonly List<string> _heard = [];
+    private readonly List<string> _received = [];
 
     public Task OnSubscribed(IStreamSubscriptionHandleFactory handleFactory) =>
         handleFactory
             .Create<string>()
             .ResumeAsync(
-                (song, _) =>
+                (item, _) =>
                 {
-                    if (song.Length < 100)
-                        _heard.Add(song);
+                    if (item.Length < 100)
+                        _received.Add(item);
                     return Task.CompletedTask;
                 }
             );
 
-    public Task<string> Heard() => Task.FromResult(string.Join(' ', _heard));
+    public Task<string> Received() => Task.FromResult(string.Join(' ', _received));
 }
 
-public interface ITranscript : IReplicatedGrain, IGrainWithStringKey, IHearing;
+public interface IImplicitObserverGrain : IReplicatedGrain, IGrainWithStringKey, IReceiver;
 
 /// <summary>Subscribes implicitly, and is its own observer.</summary>
-[ImplicitStreamSubscription("songs")]
-public sealed class Transcript : ReplicatedGrain, ITranscript, IAsyncObserver<string>
+[ImplicitStreamSubscription("items")]
+public sealed class ImplicitObserverGrain : ReplicatedGrain, IImplicitObserverGrain, IAsyncObserver<string>
 {
-    private readonly List<string> _heard = [];
+    private readonly List<string> _received = [];
 
     public Task OnNextAsync(string item, StreamSequenceToken? token = null)
     {
-        _heard.Add(item);
+        _received.Add(item);
         return Task.CompletedTask;
     }
 
     public Task OnErrorAsync(Exception ex) => Task.CompletedTask;
 
-    public Task<string> Heard() => Task.FromResult(string.Join(' ', _heard));
+    public Task<string> Received() => Task.FromResult(string.Join(' ', _received));
 }
 
-public interface IFan : IGrainWithStringKey
+public interface IOrdinarySubscriberGrain : IGrainWithStringKey
 {
-    Task TuneIn();
+    Task Subscribe();
 
-    Task<string> Heard();
+    Task<string> Received();
 }
 
 /// <summary>An ordinary grain.</summary>
-public sealed class Fan : Grain, IFan
+public sealed class OrdinarySubscriberGrain : Grain, IOrdinarySubscriberGrain
 {
-    private readonly List<string> _heard = [];
+    private readonly List<string> _received = [];
 
-    public Task TuneIn() =>
-        this.GetStreamProvider("radio")
-            .GetStream<string>("songs", this.GetPrimaryKeyString())
+    public Task Subscribe() =>
+        this.GetStreamProvider("provider")
+            .GetStream<string>("items", this.GetPrimaryKeyString())
             .SubscribeAsync(
-                (song, _) =>
+                (item, _) =>
                 {
-                    _heard.Add(song);
+                    _received.Add(item);
                     return Task.CompletedTask;
                 }
             );
 
-    public Task<string> Heard() => Task.FromResult(string.Join(' ', _heard));
+    public Task<string> Received() => Task.FromResult(string.Join(' ', _received));
 }

@@ -13,7 +13,7 @@ public sealed class TestClusterTests
 {
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    /// <summary>Follows the TestCluster example in docs/guides/grains.md.</summary>
+    /// <summary>Follows the TestCluster example in docs/guides/test-grains.md.</summary>
     [Fact]
     public async Task A_TestCluster_of_one_silo_serves_its_own_client_and_clients_with_roles()
     {
@@ -36,16 +36,16 @@ public sealed class TestClusterTests
     }
 
     [Fact]
-    public async Task A_second_silo_does_not_start_and_the_first_goes_on()
+    public async Task A_second_silo_does_not_start_and_the_first_keeps_working()
     {
         await using var cluster = await StartAsync(static _ => true);
-        var kettle = cluster.Client.GetGrain<IKettle>("kitchen");
-        await kettle.Fill(2);
+        var counter = cluster.Client.GetGrain<ICounterGrain>("shared");
+        await counter.Add(2);
 
         var refusal = await Assert.ThrowsAsync<CannotJoinException>(() => cluster.StartAdditionalSiloAsync());
 
         Assert.Contains("AddPbftReplica(folder)", refusal.Message, StringComparison.Ordinal);
-        Assert.Equal(3, await kettle.Fill(1));
+        Assert.Equal(3, await counter.Add(1));
     }
 
     /// <summary>Both silos find the membership table empty before either adds itself.</summary>
@@ -60,7 +60,7 @@ public sealed class TestClusterTests
         builder.ConfigureSilo(
             (_, silo) =>
             {
-                HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(Kettle));
+                HostTests.AddGrain(silo.AddPbftLocalCluster(), typeof(CounterGrain));
                 silo.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>>(meeting);
             }
         );
@@ -76,7 +76,7 @@ public sealed class TestClusterTests
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task It_stops_when_a_silo_without_replicas_joins()
+    public async Task A_local_cluster_stops_when_a_silo_without_replicas_joins()
     {
         await using var cluster = await StartAsync(static silo => silo == 1);
         var stopping = new TaskCompletionSource();
@@ -96,7 +96,7 @@ public sealed class TestClusterTests
             (_, silo) =>
                 HostTests.AddGrain(
                     hasReplicas(++started) ? silo.AddPbftLocalCluster() : silo.WithoutPbftReplica(),
-                    typeof(Kettle)
+                    typeof(CounterGrain)
                 )
         );
         var cluster = builder.Build();

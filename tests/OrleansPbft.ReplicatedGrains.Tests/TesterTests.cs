@@ -12,53 +12,55 @@ public sealed class TesterTests
 {
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_second_process_shows_what_depends_on_the_machine()
+    public async Task A_second_process_reveals_results_that_depend_on_the_machine()
     {
         var grains = new ReplicatedGrainTester(
             new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider(),
-            typeof(Careless)
+            typeof(MachineDependentGrain)
         );
         using var process = grains.UseSecondProcess(static services => services.AddSingleton(new Fees(1)));
-        var careless = grains.GetGrain<ICareless>("a");
+        var grain = grains.GetGrain<IMachineDependentGrain>("a");
 
-        Assert.Equal("1", await careless.Use("fees"));
+        Assert.Equal("1", await grain.Use("fees"));
         foreach (var what in new[] { "zone", "culture", "hash", "static" })
-            await Assert.ThrowsAsync<ReplicasDisagreeException>(() => careless.Use(what));
+            await Assert.ThrowsAsync<ReplicasDisagreeException>(() => grain.Use(what));
         // The weaver has rewritten these calls to give the same result in every process.
-        Assert.Equal("True", await careless.Use("log level"));
-        Assert.Equal(nameof(ICareless), await careless.Use("type"));
-        await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("type as text"));
-        Assert.Equal("[42] no money", (await Assert.ThrowsAsync<CodedException>(() => careless.Use("code"))).Message);
-        Assert.Contains("'GrainReference'", await careless.Use("failed cast"));
+        Assert.Equal("True", await grain.Use("log level"));
+        Assert.Equal(nameof(IMachineDependentGrain), await grain.Use("type"));
+        await Assert.ThrowsAsync<PbftOperationException>(() => grain.Use("type as text"));
+        Assert.Equal("[42] no money", (await Assert.ThrowsAsync<CodedException>(() => grain.Use("code"))).Message);
+        Assert.Contains("'GrainReference'", await grain.Use("failed cast"));
     }
 
     [Fact]
-    public async Task It_has_the_limits_of_a_cluster()
+    public async Task The_tester_has_the_limits_of_a_cluster()
     {
-        var careless = new ReplicatedGrainTester(
+        var grain = new ReplicatedGrainTester(
             new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider(),
-            typeof(Careless)
-        ).GetGrain<ICareless>("a");
+            typeof(MachineDependentGrain)
+        ).GetGrain<IMachineDependentGrain>("a");
 
-        var large = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("large"));
+        var large = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Use("large"));
         Assert.Equal(ExecutionStatus.ResultTooLarge, large.Status);
         Assert.StartsWith("The result has 200002 bytes, and may have 131063.", large.Message, StringComparison.Ordinal);
-        await Assert.ThrowsAsync<ArgumentException>(() => careless.Use(new('x', 300_000)));
+        await Assert.ThrowsAsync<ArgumentException>(() => grain.Use(new('x', 300_000)));
     }
 
     [Fact]
     public async Task A_call_that_exhausts_the_stack_is_not_agreed_although_its_caller_catches_everything()
     {
         var services = new ServiceCollection().AddSingleton(new Fees(1)).BuildServiceProvider();
-        var careless = new ReplicatedGrainTester(services, typeof(Careless)).GetGrain<ICareless>("a");
+        var grain = new ReplicatedGrainTester(services, typeof(MachineDependentGrain)).GetGrain<IMachineDependentGrain>(
+            "a"
+        );
 
-        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => careless.Use("ignores"));
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Use("ignores"));
 
         Assert.Equal(ExecutionStatus.NotAgreed, failure.Status);
-        Assert.Contains("Careless/a.Use", failure.Message, StringComparison.Ordinal);
+        Assert.Contains("MachineDependentGrain/a.Use", failure.Message, StringComparison.Ordinal);
     }
 
-    public interface ICareless : IReplicatedGrain, IGrainWithStringKey
+    public interface IMachineDependentGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<string> Use(string what);
     }
@@ -69,7 +71,9 @@ public sealed class TesterTests
     }
 
     [Trusted]
-    public sealed class Careless(Fees fees, ILogger<Careless> log) : ReplicatedGrain, ICareless
+    public sealed class MachineDependentGrain(Fees fees, ILogger<MachineDependentGrain> log)
+        : ReplicatedGrain,
+            IMachineDependentGrain
     {
         private static int _calls;
 
@@ -81,13 +85,13 @@ public sealed class TesterTests
                     "culture" => 1.5.ToString(System.Globalization.CultureInfo.DefaultThreadCurrentCulture),
                     "hash" => $"{what.GetHashCode(StringComparison.Ordinal)}",
                     "log level" => $"{log.IsEnabled(LogLevel.Trace)}",
-                    "type" => GrainFactory.GetGrain<ICareless>("b").GetType().Name,
+                    "type" => GrainFactory.GetGrain<IMachineDependentGrain>("b").GetType().Name,
                     "static" => $"{++_calls}",
-                    "type as text" => $"{GrainFactory.GetGrain<ICareless>("b").GetType()}",
+                    "type as text" => $"{GrainFactory.GetGrain<IMachineDependentGrain>("b").GetType()}",
                     "code" => throw new CodedException(42, "no money"),
-                    "failed cast" => MessageOfCast(GrainFactory.GetGrain<ICareless>("b")),
+                    "failed cast" => MessageOfCast(GrainFactory.GetGrain<IMachineDependentGrain>("b")),
                     "large" => new('x', 200_000),
-                    "ignores" => $"{GrainFactory.GetGrain<ICareless>("b").Use("exhausts").IsFaulted}",
+                    "ignores" => $"{GrainFactory.GetGrain<IMachineDependentGrain>("b").Use("exhausts").IsFaulted}",
                     "exhausts" => throw new InsufficientExecutionStackException(),
                     _ => $"{fees.Cents}",
                 }

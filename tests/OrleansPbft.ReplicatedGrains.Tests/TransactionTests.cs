@@ -19,21 +19,23 @@ public sealed class TransactionTests
 
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData("awaits", "Replicated code called IKettle.Fill through Orleans.")]
-    [InlineData("catches", "Replicated code called IKettle.Fill through Orleans.")]
-    [InlineData("forgets", "Replicated code called IKettle.Fill through Orleans.")]
+    [InlineData("awaits", "Replicated code called ICounterGrain.Add through Orleans.")]
+    [InlineData("catches", "Replicated code called ICounterGrain.Add through Orleans.")]
+    [InlineData("forgets", "Replicated code called ICounterGrain.Add through Orleans.")]
     [InlineData("uses a client", "Replicated code called a PbftClient.")]
     public async Task A_call_that_would_leave_the_transaction_is_not_sent_and_fails_it(string how, string problem)
     {
-        using var silo = await HostTests.StartAsync(typeof(Till), add: static silo => AddKettle(silo));
+        using var silo = await HostTests.StartAsync(typeof(EscapingGrain), add: static silo => AddCounterGrain(silo));
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => grains.GetGrain<ITill>("a").Escape(how));
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            grains.GetGrain<IEscapingGrain>("a").Escape(how)
+        );
 
         Assert.StartsWith(problem, refusal.Message, StringComparison.Ordinal);
         Assert.Equal(
             (1, 1),
-            (await grains.GetGrain<IKettle>("kitchen").Fill(1), await grains.GetGrain<ITill>("a").Add(1))
+            (await grains.GetGrain<ICounterGrain>("shared").Add(1), await grains.GetGrain<IEscapingGrain>("a").Add(1))
         );
         await silo.StopAsync(Cancelled);
     }
@@ -42,15 +44,15 @@ public sealed class TransactionTests
     [Trait("Category", "Long")]
     public async Task An_orleans_transaction_can_read_a_replicated_grain_but_not_write_to_it()
     {
-        using var silo = await HostTests.StartAsync(typeof(Kettle), add: static silo => silo.UseTransactions());
+        using var silo = await HostTests.StartAsync(typeof(CounterGrain), add: static silo => silo.UseTransactions());
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
-        var teller = grains.GetGrain<ITeller>("a");
+        var caller = grains.GetGrain<ITransactionalCallerGrain>("a");
 
-        var direct = await Assert.ThrowsAnyAsync<Exception>(() => teller.Fill(throughClient: false));
-        var throughClient = await Assert.ThrowsAnyAsync<Exception>(() => teller.Fill(throughClient: true));
+        var direct = await Assert.ThrowsAnyAsync<Exception>(() => caller.Add(throughClient: false));
+        var throughClient = await Assert.ThrowsAnyAsync<Exception>(() => caller.Add(throughClient: true));
 
         Assert.StartsWith(
-            "IKettle.Fill was called inside an Orleans transaction",
+            "ICounterGrain.Add was called inside an Orleans transaction",
             direct.GetBaseException().Message,
             StringComparison.Ordinal
         );
@@ -59,7 +61,7 @@ public sealed class TransactionTests
             throughClient.GetBaseException().Message,
             StringComparison.Ordinal
         );
-        Assert.Equal((0, 1), (await teller.Look(), await grains.GetGrain<IKettle>("kitchen").Fill(1)));
+        Assert.Equal((0, 1), (await caller.ReadCounter(), await grains.GetGrain<ICounterGrain>("shared").Add(1)));
         await silo.StopAsync(Cancelled);
     }
 
@@ -67,10 +69,10 @@ public sealed class TransactionTests
     [InlineData(typeof(Unreplicated), "Unreplicated implements an IReplicatedGrain, but would run on one silo alone.")]
     [InlineData(
         typeof(HalfReplicated),
-        "HalfReplicated implements IOld, whose methods the replicas would not execute."
+        "HalfReplicated implements IUnreplicatedMethods, whose methods the replicas would not execute."
     )]
     [InlineData(typeof(Filtered), "Filtered is its own IIncomingGrainCallFilter")]
-    public async Task A_grain_that_would_not_do_what_it_seems_to_stops_the_start(Type grain, string problem)
+    public async Task A_grain_that_replicas_would_not_run_as_declared_fails_the_startup(Type grain, string problem)
     {
         var failure = await Assert.ThrowsAsync<OptionsValidationException>(() => HostTests.StartAsync(grain));
 
@@ -78,17 +80,17 @@ public sealed class TransactionTests
     }
 
     [Theory]
-    [InlineData("changes its state", "Till.Read is [ReadOnly], but changed its state.")]
-    [InlineData("clears its state", "Till.Read is [ReadOnly], so it cannot clear a state.")]
-    [InlineData("calls a writer", "Till.Read is [ReadOnly], so it cannot call Till.Add")]
+    [InlineData("changes its state", "EscapingGrain.Read is [ReadOnly], but changed its state.")]
+    [InlineData("clears its state", "EscapingGrain.Read is [ReadOnly], so it cannot clear a state.")]
+    [InlineData("calls a writer", "EscapingGrain.Read is [ReadOnly], so it cannot call EscapingGrain.Add")]
     [InlineData(
         "sets a reminder",
-        "Till.Read is [ReadOnly], so it cannot change a reminder, a subscription or the outbox."
+        "EscapingGrain.Read is [ReadOnly], so it cannot change a reminder, a subscription or the outbox."
     )]
     public async Task A_read_only_method_that_writes_fails_alone_and_inside_a_transaction(string how, string problem)
     {
         var grains = Tester();
-        var (a, b) = (grains.GetGrain<ITill>("a"), grains.GetGrain<ITill>("b"));
+        var (a, b) = (grains.GetGrain<IEscapingGrain>("a"), grains.GetGrain<IEscapingGrain>("b"));
         await b.Add(5);
 
         Func<Task>[] calls = [() => b.Read(how), () => a.AddAndRead("b", how)];
@@ -99,27 +101,30 @@ public sealed class TransactionTests
                 (await Assert.ThrowsAsync<PbftOperationException>(call)).Message,
                 StringComparison.Ordinal
             );
-        Assert.Equal((0, 5, 0), (await a.Read(""), await b.Read(""), await grains.GetGrain<ITill>("fees").Read("")));
+        Assert.Equal(
+            (0, 5, 0),
+            (await a.Read(""), await b.Read(""), await grains.GetGrain<IEscapingGrain>("fees").Read(""))
+        );
     }
 
     [Fact]
-    public async Task A_read_only_method_sees_what_its_transaction_has_written()
+    public async Task A_read_only_method_sees_the_writes_of_its_transaction()
     {
-        var till = Tester().GetGrain<ITill>("a");
+        var grain = Tester().GetGrain<IEscapingGrain>("a");
 
         Assert.Equal(
             (0, 2, 2),
-            (await till.AddAndRead("new", ""), await till.AddAndRead("a", ""), await till.Read(""))
+            (await grain.AddAndRead("new", ""), await grain.AddAndRead("a", ""), await grain.Read(""))
         );
     }
 
     [Fact]
     public async Task A_call_id_that_would_be_ignored_is_refused()
     {
-        var till = Tester().GetGrain<ITill>("a");
+        var grain = Tester().GetGrain<IEscapingGrain>("a");
 
-        var nested = await Assert.ThrowsAsync<PbftOperationException>(() => till.Escape("names a nested call"));
-        var read = await Assert.ThrowsAsync<PbftOperationException>(() => till.WithCallId("a").Read(""));
+        var nested = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Escape("names a nested call"));
+        var read = await Assert.ThrowsAsync<PbftOperationException>(() => grain.WithCallId("a").Read(""));
 
         Assert.StartsWith(
             "A call between replicated grains cannot have an id.",
@@ -133,17 +138,17 @@ public sealed class TransactionTests
     public async Task The_silo_logs_a_failed_call_once_with_its_stack()
     {
         using var log = new CapturedLog();
-        using var silo = await HostTests.StartAsync(typeof(Till), add: silo =>
+        using var silo = await HostTests.StartAsync(typeof(EscapingGrain), add: silo =>
             silo.ConfigureLogging(logging => logging.AddProvider(log))
         );
 
         await Assert.ThrowsAsync<FormatException>(() =>
-            silo.Services.GetRequiredService<IGrainFactory>().GetGrain<ITill>("a").Escape("has a bug")
+            silo.Services.GetRequiredService<IGrainFactory>().GetGrain<IEscapingGrain>("a").Escape("has a bug")
         );
 
         Assert.Matches(
-            @"(?s)^Till/a\.Escape failed, and has changed nothing.*FormatException.*Till\.Escape.*TransactionTests\.cs",
-            await log.LineAsync("Till/a.Escape")
+            @"(?s)^EscapingGrain/a\.Escape failed, and has changed nothing.*FormatException.*EscapingGrain\.Escape.*TransactionTests\.cs",
+            await log.LineAsync("EscapingGrain/a.Escape")
         );
         await silo.StopAsync(Cancelled);
     }
@@ -157,30 +162,30 @@ public sealed class TransactionTests
         var failures = new FailureLog(time, factory.CreateLogger<FailureLog>());
 
         for (var i = 0; i < 50; i++)
-            failures.Report($"Till/{i}.Add", new FormatException());
+            failures.Report($"EscapingGrain/{i}.Add", new FormatException());
         Assert.Equal(1, log.CountOf("failed"));
         for (var i = 0; i < 50; i++)
-            failures.Report($"Till/a.Method{i}", new FormatException());
+            failures.Report($"EscapingGrain/a.Method{i}", new FormatException());
         Assert.Equal(FailureLog.MaxPerPeriod, log.CountOf("failed"));
         time.Advance(FailureLog.Period);
-        failures.Report("Till/a.Add", new FormatException());
+        failures.Report("EscapingGrain/a.Add", new FormatException());
 
         Assert.Equal(
             1,
             log.CountOf(
-                "Till/a.Add failed, and has changed nothing. Reports of failures left out since the last one: 41"
+                "EscapingGrain/a.Add failed, and has changed nothing. Reports of failures left out since the last one: 41"
             )
         );
     }
 
-    private static ReplicatedGrainTester Tester() => new(typeof(Till));
+    private static ReplicatedGrainTester Tester() => new(typeof(EscapingGrain));
 
-    private static void AddKettle(ISiloBuilder silo) =>
+    private static void AddCounterGrain(ISiloBuilder silo) =>
         silo.Services.PostConfigure<Orleans.Serialization.Configuration.TypeManifestOptions>(static types =>
-            types.InterfaceImplementations.Add(typeof(Kettle))
+            types.InterfaceImplementations.Add(typeof(CounterGrain))
         );
 
-    public interface ITill : IReplicatedGrain, IGrainWithStringKey
+    public interface IEscapingGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task<int> Add(int cents);
 
@@ -192,7 +197,7 @@ public sealed class TransactionTests
         Task<int> Read(string how);
     }
 
-    public sealed class TillState
+    public sealed class EscapingState
     {
         public int Cents { get; set; }
     }
@@ -200,7 +205,10 @@ public sealed class TransactionTests
     /// <summary>Reaches Orleans by a way that no check of its constructor can see.</summary>
     [Trusted]
     [Reentrant]
-    public sealed class Till(IServiceProvider services) : ReplicatedGrain<TillState>, ITill, IRemindable
+    public sealed class EscapingGrain(IServiceProvider services)
+        : ReplicatedGrain<EscapingState>,
+            IEscapingGrain,
+            IRemindable
     {
         public Task ReceiveReminder(string reminderName, TickStatus status) => Task.CompletedTask;
 
@@ -212,10 +220,10 @@ public sealed class TransactionTests
             if (how == "has a bug")
                 State.Cents = int.Parse(how, System.Globalization.CultureInfo.InvariantCulture);
             if (how == "names a nested call")
-                await GrainFactory.GetGrain<ITill>("b").WithCallId("a").Add(1);
+                await GrainFactory.GetGrain<IEscapingGrain>("b").WithCallId("a").Add(1);
             if (how == "uses a client")
-                await services.GetRequiredService<GrainClient>().Client.GetGrain<IKettle>("kitchen").Fill(2);
-            var call = services.GetRequiredService<IGrainFactory>().GetGrain<IKettle>("kitchen").Fill(2);
+                await services.GetRequiredService<GrainClient>().Client.GetGrain<ICounterGrain>("shared").Add(2);
+            var call = services.GetRequiredService<IGrainFactory>().GetGrain<ICounterGrain>("shared").Add(2);
             try
             {
                 if (how != "forgets")
@@ -230,7 +238,7 @@ public sealed class TransactionTests
         public Task<int> AddAndRead(string other, string how)
         {
             State.Cents++;
-            return GrainFactory.GetGrain<ITill>(other).Read(how);
+            return GrainFactory.GetGrain<IEscapingGrain>(other).Read(how);
         }
 
         public async Task<int> Read(string how)
@@ -238,7 +246,7 @@ public sealed class TransactionTests
             if (how == "changes its state")
                 State.Cents--;
             if (how == "calls a writer")
-                await GrainFactory.GetGrain<ITill>("fees").Add(1);
+                await GrainFactory.GetGrain<IEscapingGrain>("fees").Add(1);
             if (how == "sets a reminder")
                 await RegisterOrUpdateReminder("a", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
             if (how != "clears its state")
@@ -248,37 +256,37 @@ public sealed class TransactionTests
         }
     }
 
-    public interface ITeller : IGrainWithStringKey
+    public interface ITransactionalCallerGrain : IGrainWithStringKey
     {
         [Transaction(TransactionOption.Create)]
-        Task<int> Fill(bool throughClient);
+        Task<int> Add(bool throughClient);
 
         [Transaction(TransactionOption.Create)]
-        Task<int> Look();
+        Task<int> ReadCounter();
     }
 
-    public sealed class Teller : Grain, ITeller
+    public sealed class TransactionalCallerGrain : Grain, ITransactionalCallerGrain
     {
-        public Task<int> Fill(bool throughClient) =>
+        public Task<int> Add(bool throughClient) =>
             (
                 throughClient
-                    ? ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<IKettle>("kitchen")
-                    : GrainFactory.GetGrain<IKettle>("kitchen")
-            ).Fill(2);
+                    ? ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ICounterGrain>("shared")
+                    : GrainFactory.GetGrain<ICounterGrain>("shared")
+            ).Add(2);
 
-        public Task<int> Look() => GrainFactory.GetGrain<IKettle>("kitchen").Litres();
+        public Task<int> ReadCounter() => GrainFactory.GetGrain<ICounterGrain>("shared").Count();
     }
 
     public interface IEmpty : IReplicatedGrain, IGrainWithStringKey;
 
-    public interface IOld : IGrainWithStringKey
+    public interface IUnreplicatedMethods : IGrainWithStringKey
     {
         Task Up();
     }
 
     public sealed class Unreplicated : Grain, IEmpty;
 
-    public sealed class HalfReplicated : ReplicatedGrain, IEmpty, IOld
+    public sealed class HalfReplicated : ReplicatedGrain, IEmpty, IUnreplicatedMethods
     {
         public Task Up() => Task.CompletedTask;
     }

@@ -8,18 +8,18 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class UnenforceableRuleTests
 {
     [Fact]
-    public void Each_rule_that_would_admit_too_many_is_refused()
+    public void Each_authorization_rule_that_replicas_cannot_enforce_is_refused()
     {
-        var refusal = Assert.Throws<NotSupportedException>(() => new ReplicatedGrainTester(typeof(Lax)));
+        var refusal = Assert.Throws<NotSupportedException>(() => new ReplicatedGrainTester(typeof(UnenforceableGrain)));
 
         Assert.Equal(
             [
-                "ILax.Approve has [MinLevel], a rule that replicas cannot enforce",
-                "ILax.Blank has [Authorize], whose Roles are empty",
-                "ILax.Filtered has [Filter], a rule that replicas cannot enforce",
-                "ILax.Marked has [Marker], a rule that replicas cannot enforce",
-                "ILax.Required has [Requirement], a rule that replicas cannot enforce",
-                "Lax.Helper has [Authorize], but it is not a method of the grain's interface",
+                "IUnenforceableGrain.Approve has [MinLevel], a rule that replicas cannot enforce",
+                "IUnenforceableGrain.Blank has [Authorize], whose Roles are empty",
+                "IUnenforceableGrain.Filtered has [Filter], a rule that replicas cannot enforce",
+                "IUnenforceableGrain.Marked has [Marker], a rule that replicas cannot enforce",
+                "IUnenforceableGrain.Required has [Requirement], a rule that replicas cannot enforce",
+                "UnenforceableGrain.Helper has [Authorize], but it is not a method of the grain's interface",
             ],
             refusal
                 .Message.Split('\n')
@@ -39,7 +39,7 @@ public sealed class UnenforceableRuleTests
         await grains.GetGrain<ITill>("a").Open();
     }
 
-    public interface ILax : IReplicatedGrain, IGrainWithStringKey
+    public interface IUnenforceableGrain : IReplicatedGrain, IGrainWithStringKey
     {
         [MinLevel(9)]
         Task Approve() => Task.CompletedTask;
@@ -63,7 +63,7 @@ public sealed class UnenforceableRuleTests
         Task Open();
     }
 
-    public sealed class Lax : ReplicatedGrain, ILax
+    public sealed class UnenforceableGrain : ReplicatedGrain, IUnenforceableGrain
     {
         [Authorize(Roles = "admin")]
         public string Helper() => Key;

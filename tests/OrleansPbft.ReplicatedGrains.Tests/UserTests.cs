@@ -44,7 +44,7 @@ public sealed class UserTests
     }
 
     [Fact]
-    public async Task Only_the_authority_grants_and_only_somebody_who_has_logged_in_is_a_user()
+    public async Task Only_the_authority_grants_users_and_a_user_must_be_authenticated()
     {
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
             _grains.AllowUsersAsync(_grains.Client, new("bank-b", []), Cancelled)

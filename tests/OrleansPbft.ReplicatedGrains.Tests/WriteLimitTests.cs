@@ -9,9 +9,12 @@ public sealed class WriteLimitTests : LogbookRig
     [Fact]
     public void A_small_change_of_a_large_grain_takes_few_bytes()
     {
-        for (var i = 0; i < 5; i++)
-            Call("a", nameof(ILogbook.Insert), 0, 2000);
-        Assert.InRange(Grains.Service.State.Size, 1_000_000, 1_100_000);
+        const int Calls = 5;
+        const int LinesPerCall = 2000;
+        const int Letters = Calls * LinesPerCall * Logbook.LettersInLine;
+        for (var i = 0; i < Calls; i++)
+            Call("a", nameof(ILogbook.Insert), 0, LinesPerCall);
+        Assert.InRange(Grains.Service.State.Size, Letters, Letters * 1.1);
 
         Assert.InRange(BytesOf(nameof(ILogbook.Note), "end"), 0, 100);
 
@@ -28,7 +31,7 @@ public sealed class WriteLimitTests : LogbookRig
     }
 
     [Fact]
-    public void A_call_that_writes_too_much_is_told_the_sizes_and_changes_nothing()
+    public void A_call_that_writes_too_much_fails_with_the_sizes_and_changes_nothing()
     {
         var before = Grains.Service.State.Root;
 
@@ -92,14 +95,17 @@ public sealed class WriteLimitTests : LogbookRig
     [Fact]
     public void A_publisher_does_not_write_an_item_for_each_subscriber()
     {
+        const int ItemBytes = 16_000;
+        const int Copies = 2; // one for the log, and one for all deliveries
+        const int MaxOtherBytes = 2000; // keys and counters
         Grains.Submit(
             new(2),
             Enumerable.Range(0, 100).Select(static i => CallOf($"{i}", nameof(ILogbook.Follow), "a").Encode())
         );
 
-        Call("a", nameof(ILogbook.NoteLater), "item", new string('x', 16_000));
+        Call("a", nameof(ILogbook.NoteLater), "item", new string('x', ItemBytes));
 
-        Assert.InRange(Grains.OutcomeBytes, 32_000, 34_000); // for the log, and for all deliveries
+        Assert.InRange(Grains.OutcomeBytes, Copies * ItemBytes, (Copies * ItemBytes) + MaxOtherBytes);
     }
 
     [Fact]

@@ -358,7 +358,7 @@ internal sealed class CheckedObserver : Observer
         if (!_madeUp.TryGetValue(request.Id, out var calls))
             return null;
         _report.Count(Occurrence.FaultyRequestsExecuted);
-        return calls.Find(one => SignedPart.Of(one.Request).SequenceEqual(SignedPart.Of(request))).Call;
+        return calls.Find(candidate => SignedPart.Of(candidate.Request).SequenceEqual(SignedPart.Of(request))).Call;
     }
 
     private void Complete(ClientCall call, ReadOnlyMemory<byte> encoding)
@@ -542,7 +542,7 @@ internal sealed class CheckedObserver : Observer
         if (isFirst)
             _agreedTime.Executed(sequence, batch, _time.Now);
 
-        bool IsOfBatch((int Restores, OperationContext Context, byte[] Operation) one) =>
-            one.Context.Sequence == sequence && one.Restores == _restores[replica.Id];
+        bool IsOfBatch((int Restores, OperationContext Context, byte[] Operation) entry) =>
+            entry.Context.Sequence == sequence && entry.Restores == _restores[replica.Id];
     }
 }

@@ -80,7 +80,7 @@ internal sealed class DiskFaults(SimulationPlan plan, SimulatedCluster cluster, 
     /// <summary>Picks an offset in a file, usually within or just after the part that has been written.</summary>
     private static int PickByte(byte[] content, Prng random)
     {
-        var used = Array.FindLastIndex(content, static one => one != 0) + 1;
+        var used = Array.FindLastIndex(content, static value => value != 0) + 1;
         return random.Between(
             0,
             (random.Chance(UsedPerMille) ? Math.Min(content.Length, used + 40) : content.Length) - 1
@@ -120,7 +120,7 @@ internal sealed class DiskFaults(SimulationPlan plan, SimulatedCluster cluster, 
         }
 
         Count(incident, down.Count);
-        note($"-- {string.Join(", ", down.Select(static one => one.Id))} without power: {incident.Outcome}");
+        note($"-- {string.Join(", ", down.Select(static replica => replica.Id))} without power: {incident.Outcome}");
         foreach (var replica in down)
             cluster.Time.After(incident.For, () => Restart(replica, incident));
     }

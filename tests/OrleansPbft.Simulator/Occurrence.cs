@@ -260,10 +260,10 @@ internal enum Occurrence
     ClientSentGarbage,
 
     /// <summary>A faulty client sent one request many times.</summary>
-    ClientStormed,
+    ClientFlooded,
 
     /// <summary>A faulty client sent a request in another client's session, or far outside its own window.</summary>
-    ClientTrespassed,
+    ClientMisusedSession,
 
     /// <summary>A request of a faulty client was executed.</summary>
     FaultyRequestsExecuted,

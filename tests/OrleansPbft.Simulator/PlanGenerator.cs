@@ -42,8 +42,8 @@ internal static class PlanGenerator
         var usual = new ProtocolOptions { Cluster = plan.Options.Cluster };
         var faults = plan.Faults.Where(fault => fault.Key.Index > 0 && plan.FaultyClients == 0).Take(1).ToDictionary();
         var pauses = plan
-            .Incidents.Where(static one => one.Incident is Pause)
-            .Select(one => (one.Number, (Incident)((Pause)one.Incident with { Replicas = usual.Cluster.All })))
+            .Incidents.Where(static entry => entry.Incident is Pause)
+            .Select(entry => (entry.Number, (Incident)((Pause)entry.Incident with { Replicas = usual.Cluster.All })))
             .ToArray();
         var sound = plan.Loops.Where((_, i) => !plan.Faults.ContainsKey(new(i))).First();
         return plan with
@@ -67,7 +67,7 @@ internal static class PlanGenerator
                     (loop, i) =>
                         (plan.Faults.ContainsKey(new(i)) && !faults.ContainsKey(new(i)) ? sound : loop) with
                         {
-                            Pauses = [.. pauses.Select(static one => one.Item2)],
+                            Pauses = [.. pauses.Select(static pause => pause.Item2)],
                             ClocksSet = [],
                         }
                 ),
@@ -110,7 +110,7 @@ internal static class PlanGenerator
         var bundle = changes.Bundle ?? drawnBundle;
         var kept = changes.Incidents is null ? null : changes.ReadIncidents();
         var incidents = DrawIncidents(random.Fork(), options, clients, safetyPhase);
-        DrawFarewells(new(seed ^ 0xFA2E_3E11), incidents);
+        DrawResignations(new(seed ^ 0xFA2E_3E11), incidents);
         incidents.AddRange(DrawStandstills(new(seed ^ 0xC10C_57E9), options, safetyPhase));
         incidents.AddRange(DrawSpoiledRows(new(seed ^ 0x5B01_1ED0), cluster, drawnFaults, safetyPhase));
         var isDurable = changes.IsDurable == true;
@@ -124,7 +124,7 @@ internal static class PlanGenerator
         [
             .. incidents
                 .Select(static (incident, i) => (i, incident))
-                .Where(one => kept is null || kept.Contains(one.i)),
+                .Where(entry => kept is null || kept.Contains(entry.i)),
         ];
         var storage = new Prng(seed ^ 0x1EAF_B17E);
         // Faulty clients bundle two operations.
@@ -180,14 +180,14 @@ internal static class PlanGenerator
                                 Pauses =
                                 [
                                     .. numbered
-                                        .Select(static one => one.Incident)
+                                        .Select(static entry => entry.Incident)
                                         .OfType<Pause>()
                                         .Where(pause => pause.Replicas.Contains(new(i))),
                                 ],
                                 ClocksSet =
                                 [
                                     .. numbered
-                                        .Select(static one => one.Incident)
+                                        .Select(static entry => entry.Incident)
                                         .OfType<ClockSet>()
                                         .Where(set =>
                                             set.Replica == new ReplicaId(i) && !faults.ContainsKey(set.Replica)
@@ -361,7 +361,7 @@ internal static class PlanGenerator
     }
 
     /// <summary>Draws whether each primary that is lost resigns first, and whether the others notice at once.</summary>
-    private static void DrawFarewells(Prng random, List<Incident> incidents)
+    private static void DrawResignations(Prng random, List<Incident> incidents)
     {
         for (var i = 0; i < incidents.Count; i++)
         {

@@ -85,7 +85,7 @@ internal static class PlanShrinker
             plan is { IsSigned: true, Changes.IsPlain: not true } ? [plan.Changes with { IsPlain = true }] : [],
         static plan => Lower(plan.FaultyClients, 0).Select(count => plan.Changes with { FaultyClients = count }),
         static plan =>
-            Fewer(plan.Incidents.Select(static one => one.Number))
+            Fewer(plan.Incidents.Select(static incident => incident.Number))
                 .Select(kept => plan.Changes with { Incidents = kept }),
         static plan =>
             Fewer(plan.Faults.Select(static fault => $"{fault.Key.Index}:{fault.Value}"))

@@ -29,9 +29,9 @@ internal sealed class SimulationReport : IEquatable<SimulationReport>
     public IReadOnlyList<Occurrence> Expected =>
         [
             .. Enum.GetValues<Occurrence>()
-                .Where(one =>
-                    one < Occurrence.DurableRuns
-                    || this[IsOfMacs(one) ? Occurrence.RunsWithMacs : Occurrence.DurableRuns] > 0
+                .Where(occurrence =>
+                    occurrence < Occurrence.DurableRuns
+                    || this[IsOfMacs(occurrence) ? Occurrence.RunsWithMacs : Occurrence.DurableRuns] > 0
                 ),
         ];
 

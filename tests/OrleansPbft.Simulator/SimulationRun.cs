@@ -60,7 +60,7 @@ internal sealed class SimulationRun : IDisposable
         {
             _trace = new(_time, plan.Options.Cluster.Replicas, trace) { ShowsArrivals = true };
             for (var i = 0; i < plan.Clients + plan.FaultyClients; i++)
-                _trace.Know(wire.ClientOf(i), i);
+                _trace.RegisterClient(wire.ClientOf(i), i);
         }
 
         Observer[] observers = [.. new[] { _trace, observer, _observer }.OfType<Observer>()];
@@ -177,8 +177,8 @@ internal sealed class SimulationRun : IDisposable
         var cluster = _plan.Options.Cluster;
         return replica.Machine.Pending > 0
             && (
-                Correct.Any(one => one.Id == cluster.PrimaryOf(replica.Machine.View))
-                || Correct.Count(static one => one.Machine.Pending > 0) > cluster.MaxFaulty
+                Correct.Any(correct => correct.Id == cluster.PrimaryOf(replica.Machine.View))
+                || Correct.Count(static correct => correct.Machine.Pending > 0) > cluster.MaxFaulty
             );
     }
 

@@ -22,7 +22,7 @@ internal static partial class JsonFields
     public static IReadOnlyList<string> Problems(string command, JsonElement json)
     {
         var documented = Documented[command];
-        var names = documented.Select(static one => one.TrimEnd('?')).ToArray();
+        var names = documented.Select(static field => field.TrimEnd('?')).ToArray();
         var actual = new SortedSet<string>(StringComparer.Ordinal);
         // The paths of nulls, empty arrays and empty objects. Documented members below these paths cannot appear.
         var empty = new HashSet<string>(StringComparer.Ordinal);
@@ -52,11 +52,11 @@ internal static partial class JsonFields
             actual.Contains(path)
             || (
                 path.EndsWith(".*", StringComparison.Ordinal)
-                && actual.Any(one => one.StartsWith(path[..^1], StringComparison.Ordinal))
+                && actual.Any(actualPath => actualPath.StartsWith(path[..^1], StringComparison.Ordinal))
             )
-            || empty.Any(one =>
-                path.StartsWith(one + ".", StringComparison.Ordinal)
-                || path.StartsWith(one + "[]", StringComparison.Ordinal)
+            || empty.Any(emptyPath =>
+                path.StartsWith(emptyPath + ".", StringComparison.Ordinal)
+                || path.StartsWith(emptyPath + "[]", StringComparison.Ordinal)
             );
     }
 

@@ -23,6 +23,20 @@ internal static class Repository
 
     public static string Frozen => Path.Combine(Root, "tests", "frozen");
 
+    /// <summary>Lists the files in a folder and its subfolders, without those that builds and tools have made.</summary>
+    public static IEnumerable<string> FilesBelow(string folder, string pattern = "*") =>
+        Directory
+            .EnumerateFiles(folder, pattern)
+            .Concat(
+                Directory
+                    .EnumerateDirectories(folder)
+                    .Where(static child =>
+                        Path.GetFileName(child)
+                            is not (".git" or "artifacts" or "bin" or "obj" or "node_modules" or "StrykerOutput")
+                    )
+                    .SelectMany(child => FilesBelow(child, pattern))
+            );
+
     private static string Find()
     {
         var directory = new DirectoryInfo(AppContext.BaseDirectory);

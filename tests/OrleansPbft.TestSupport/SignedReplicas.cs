@@ -42,7 +42,7 @@ internal sealed class SignedReplicas : IDisposable
         _signers =
         [
             .. epoch.Members.Select(
-                (one, i) => new ReplicaSigner(epoch.Membership.Id, new(i), TestMembers.PairOf(one.VotingKey))
+                (member, i) => new ReplicaSigner(epoch.Membership.Id, new(i), TestMembers.PairOf(member.VotingKey))
             ),
         ];
     }

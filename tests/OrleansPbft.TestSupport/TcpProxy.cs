@@ -45,8 +45,8 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
         _isCut = true;
         lock (_gate)
         {
-            foreach (var one in _open)
-                Reset(one);
+            foreach (var socket in _open)
+                Reset(socket);
         }
     }
 
@@ -137,10 +137,10 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
         }
     }
 
-    private void Add(TcpClient one)
+    private void Add(TcpClient connection)
     {
         lock (_gate)
-            _open.Add(one);
+            _open.Add(connection);
     }
 
     /// <summary>Reads and writes run separately, so that a delay does not reduce throughput.</summary>
@@ -181,11 +181,11 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     }
 
     /// <summary>Closes the connection with a TCP reset, and drops what is not sent yet.</summary>
-    private static void Reset(TcpClient one)
+    private static void Reset(TcpClient connection)
     {
         try
         {
-            if (one.Client is { } socket)
+            if (connection.Client is { } socket)
                 socket.LingerState = new(enable: true, seconds: 0);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
@@ -193,6 +193,6 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
             // The connection was closed already.
         }
 
-        one.Dispose();
+        connection.Dispose();
     }
 }

@@ -54,22 +54,22 @@ internal static class TestMembers
     {
         MemberFile[] members = [.. (names ?? Founders).Select((name, i) => FileOf(name, addresses?[i]))];
         var founding = ClusterConfiguration.Found(
-            [.. members.Select(static one => one.ToMember())],
+            [.. members.Select(static member => member.ToMember())],
             service,
             options ?? new() { Cluster = new(members.Length) },
-            isListed ? members.Select(static one => one.ToClient()) : [],
+            isListed ? members.Select(static member => member.ToClient()) : [],
             [
                 .. RoleAuthorityList.Parse(authority).Settings,
                 .. hasProgram ? ClusterConfiguration.BuiltInProgram.ToArray() : [],
             ]
         );
-        return founding.Members.Aggregate(ClusterFile.Of(founding), (file, one) =>
-            file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(PairOf(one.AdminKey)))
+        return founding.Members.Aggregate(ClusterFile.Of(founding), (file, member) =>
+            file.WithSignature(member.Name, SigningInput.Founding(founding).Sign(PairOf(member.AdminKey)))
         );
     }
 
     public static ConfigurationChanges Changes(params (string Name, string? Value)[] values) =>
-        new(values.Select(static one => KeyValuePair.Create(one.Name, one.Value)));
+        new(values.Select(static setting => KeyValuePair.Create(setting.Name, setting.Value)));
 
     public static ConfigurationChanges NewVotingKey(string member, string key) =>
         Changes((Setting.VotingKeyOf(member), $"{Key(key)}"));
@@ -78,7 +78,9 @@ internal static class TestMembers
     public static ConfigurationChanges ToMembers(this ClusterConfiguration current, params string[] names)
     {
         var settings = current
-            .Settings.RemoveRange(current.Members.SelectMany(static one => one.Settings).Select(static one => one.Key))
+            .Settings.RemoveRange(
+                current.Members.SelectMany(static member => member.Settings).Select(static setting => setting.Key)
+            )
             .SetItems(names.SelectMany(name => (current.Find(name) ?? FileOf(name).ToMember()).Settings))
             .SetItem(Setting.Members, string.Join(',', names));
         return ConfigurationChanges.Between(current.Settings, settings);
@@ -95,7 +97,7 @@ internal static class TestMembers
             sequence.Value,
             header.Encode(),
             (
-                signers ?? epoch.Members.Take(epoch.Membership.Cluster.Quorum).Select(static one => one.Name)
+                signers ?? epoch.Members.Take(epoch.Membership.Cluster.Quorum).Select(static member => member.Name)
             ).ToDictionary(
                 static name => name,
                 name =>

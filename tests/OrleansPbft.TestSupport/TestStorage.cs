@@ -54,7 +54,7 @@ internal sealed class TestStorage : IStateStorage
         _readers.ForEach(reader => reader.Rows = reader.Rows.With([new(space, [row])]));
 
     /// <summary>Makes reads of a row fail in all states, until it is written again.</summary>
-    public void Rot(byte space, ReadOnlySpan<byte> key)
+    public void MakeUnreadable(byte space, ReadOnlySpan<byte> key)
     {
         Corrupt(space, new(key, Unreadable, []));
         _hasFailed = false;

@@ -11,7 +11,7 @@ public sealed partial class AdviceTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Fact]
-    public void An_observer_manager_needs_only_another_name() =>
+    public void An_observer_manager_is_ported_by_renaming_its_type() =>
         FollowAdvice(
             """
             using Orleans.Utilities;

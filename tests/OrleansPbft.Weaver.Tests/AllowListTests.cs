@@ -62,7 +62,7 @@ public sealed class AllowListTests : IDisposable
     /// <summary>A pattern that never decides about any member is misspelled, or shadowed by an earlier line.</summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void Each_pattern_decides_about_a_member()
+    public void No_pattern_is_unused_or_shadowed()
     {
         var decided = PublicMembers(_references).ToLookup(ListedMembers.Find, ListedMembers.MemberOf);
 

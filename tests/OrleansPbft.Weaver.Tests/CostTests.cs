@@ -47,7 +47,7 @@ public sealed class CostTests
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(Names))]
-    public void It_ends_at_a_limit(string name) =>
+    public void Expensive_code_is_stopped_at_a_limit(string name) =>
         Assert.EndsWith(
             "so it was stopped.",
             Assert.Throws<OperationRejectedException>(() => Metered.Run(Cases[name])).Message
@@ -66,9 +66,9 @@ public sealed class CostTests
     }
 
     [Fact]
-    public void What_a_collection_answers_at_once_is_cheap()
+    public void Queries_that_do_not_enumerate_a_collection_are_cheap()
     {
-        var table = Numbers.Take(10_000).ToDictionary(static one => one);
+        var table = Numbers.Take(10_000).ToDictionary(static number => number);
         IEnumerable<int> keys = table.Keys;
 
         var count = Metered.Count(() =>

@@ -6,11 +6,11 @@ namespace OrleansPbft.Weaver.Tests;
 public sealed class CountedCodeTests
 {
     [Fact]
-    public void The_same_work_counts_the_same_also_the_first_time() =>
+    public void The_first_run_counts_as_many_steps_as_later_runs() =>
         Assert.Equal(StepsOf(static () => Once.Value), StepsOf(static () => Once.Value));
 
     [Fact]
-    public void Each_method_and_each_turn_of_a_loop_is_a_step()
+    public void Each_method_call_and_each_loop_iteration_is_a_step()
     {
         var nothing = StepsOf(static () => 0);
 
@@ -20,7 +20,7 @@ public sealed class CountedCodeTests
     }
 
     [Fact]
-    public void A_caught_exception_ends_the_methods_that_it_left()
+    public void A_caught_exception_restores_the_call_depth()
     {
         var count = Metered.Count(static () =>
         {
@@ -32,7 +32,7 @@ public sealed class CountedCodeTests
     }
 
     [Fact]
-    public void Changed_code_does_what_it_did() =>
+    public void Weaving_does_not_change_the_behaviour_of_code() =>
         Assert.Equal(
             "2 2 0 b finally",
             string.Join(
@@ -80,9 +80,9 @@ public sealed class CountedCodeTests
         return -1;
     }
 
-    private static string Choose(int one)
+    private static string Choose(int number)
     {
-        switch (one)
+        switch (number)
         {
             case 1:
                 return "a";

@@ -84,11 +84,11 @@ public sealed partial class EqualResultTests
 
     [Theory]
     [MemberData(nameof(Reasons))]
-    public void What_only_the_arguments_reveal_ends_the_call(string reason) =>
+    public void Unsafe_arguments_fail_the_call_at_run_time(string reason) =>
         Assert.Contains(reason, Assert.Throws<OperationRejectedException>(() => Metered.Run(Refused[reason])).Message);
 
     [Fact]
-    public void Outside_of_a_call_nothing_changes() =>
+    public void Outside_of_a_call_woven_code_behaves_like_ordinary_code() =>
         Assert.Equal(
             [DateTimeKind.Local, "a\r\nb", true],
             [Cases["local kind"].Work(), Cases["message"].Work(), Cases["no year"].Work()]
@@ -186,7 +186,7 @@ public sealed partial class EqualResultTests
     }
 
     [Fact]
-    public void Options_cost_the_same_the_first_time()
+    public void The_first_access_to_options_costs_as_much_as_later_accesses()
     {
         var options = new OptionsManager<StringBuilder>(
             new OptionsFactory<StringBuilder>(

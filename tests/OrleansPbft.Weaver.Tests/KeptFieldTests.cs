@@ -21,7 +21,7 @@ public sealed class KeptFieldTests : IDisposable
     [Trait("Category", "Long")]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
-    public void The_build_asks_about_what_only_a_constructor_assigns(OptimizationLevel level)
+    public void The_build_reports_fields_that_only_a_constructor_assigns(OptimizationLevel level)
     {
         _project.Optimization = level;
         var errors = _project.Check(
@@ -77,7 +77,7 @@ public sealed class KeptFieldTests : IDisposable
     [Trait("Category", "Long")]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
-    public void It_does_not_ask_about_what_is_marked_injected_or_changed(OptimizationLevel level)
+    public void The_build_accepts_fields_that_are_marked_injected_or_changed(OptimizationLevel level)
     {
         _project.Optimization = level;
         _project.Check(
@@ -120,7 +120,7 @@ public sealed class KeptFieldTests : IDisposable
                         valued.Rate++;
                     foreach (var each in _each)
                         each.Holders.Add(text);
-                    _first.Where(one => one.Rate > 0).First().Rate = 0;
+                    _first.Where(item => item.Rate > 0).First().Rate = 0;
                     _spanned.AsSpan()[0]++;
                     _board[0, 0] = 1;
                     _basket.Put(1);

@@ -29,7 +29,7 @@ public sealed class LibraryTests : IDisposable
     [InlineData("new Ticket()", "calls Guid.NewGuid")]
     [InlineData("new Chain(1, null)", "Chain")]
     [InlineData("Helper.Ticks()", "'DateTime.Now' reads the machine's clock")]
-    public void Code_that_is_not_woven_must_have_nothing_to_count(string use, string? reason)
+    public void Unwoven_code_is_accepted_only_if_it_has_no_steps_to_count(string use, string? reason)
     {
         _project.AddLibrary(Library, isWoven: false);
 

@@ -76,7 +76,7 @@ public sealed class OrdinaryCodeTests : IDisposable
     [Theory]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
-    public void It_has_the_same_result_as_before_it_was_woven(OptimizationLevel level)
+    public void Ordinary_code_has_the_same_result_before_and_after_weaving(OptimizationLevel level)
     {
         _project.Optimization = level;
         System.Globalization.CultureInfo.CurrentCulture = System.Globalization.CultureInfo.InvariantCulture;

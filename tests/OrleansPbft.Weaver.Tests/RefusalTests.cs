@@ -8,7 +8,7 @@ public sealed class RefusalTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Fact]
-    public void All_that_differs_between_replicas_is_reported_at_once() =>
+    public void All_sources_of_nondeterminism_are_reported_together() =>
         _project.Check(
             TestProject.Grain(
                 """
@@ -65,7 +65,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void What_would_leave_the_transaction_is_refused()
+    public void Calls_that_would_leave_the_transaction_are_refused()
     {
         var errors = _project.Check(
             """
@@ -113,7 +113,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void Changing_a_static_is_an_error_and_reading_one_that_can_change_is_a_warning() =>
+    public void Writing_a_static_is_an_error_and_reading_a_mutable_static_is_a_warning() =>
         _project.Check(
             """
             record Rate(string Name, ImmutableArray<decimal> Steps);
@@ -242,7 +242,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void Patterns_and_callbacks_do_not_get_in_by_a_detour() =>
+    public void Indirect_uses_of_patterns_and_callbacks_are_checked_too() =>
         _project.Check(
             """
             public class Sample : ReplicatedGrain
@@ -281,7 +281,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void What_cannot_be_made_safe_is_refused_with_its_reason()
+    public void Unsafe_members_are_refused_with_the_reason()
     {
         var errors = _project.Check(
             TestProject.Grain(
@@ -335,7 +335,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void Code_that_the_grain_does_not_name_is_checked() =>
+    public void Code_that_the_grain_reaches_only_indirectly_is_checked() =>
         _project.Check(
             """
             public class Shape { }
@@ -368,7 +368,7 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
-    public void What_the_build_only_cannot_prove_is_a_warning_and_is_woven()
+    public void Code_that_cannot_be_proven_safe_gets_a_warning_and_is_woven()
     {
         var options = _project.Compile(
             "Grains",

@@ -41,9 +41,12 @@ public sealed partial class RegexTests
     [Fact]
     public void A_static_call_pays_for_parsing_its_pattern_even_if_that_is_cached()
     {
-        var pattern = new string('a', 100);
+        const int Chars = 100;
+        const int Parsing = Chars * GrainPrices.StepsPerRegexPatternChar;
+        const int MaxSearchSteps = 200;
+        var pattern = new string('a', Chars);
 
-        Assert.All([Steps(), Steps()], static steps => Assert.InRange(steps, 2000, 2200));
+        Assert.All([Steps(), Steps()], static steps => Assert.InRange(steps, Parsing, Parsing + MaxSearchSteps));
 
         int Steps() => Metered.Run(() => Regex.IsMatch("b", pattern)).Count.Steps;
     }

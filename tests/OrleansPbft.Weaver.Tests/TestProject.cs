@@ -124,7 +124,7 @@ internal sealed partial class TestProject : IDisposable
     {
         var settings = typeof(TestProject).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>();
         return WeaverOptions
-            .Parse(File.ReadLines(settings.Single(static one => one.Key == "WeaverOptions").Value!))
+            .Parse(File.ReadLines(settings.Single(static setting => setting.Key == "WeaverOptions").Value!))
             .References;
     }
 

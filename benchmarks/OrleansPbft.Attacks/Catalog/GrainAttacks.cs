@@ -10,21 +10,23 @@ internal static class GrainAttacks
 {
     public const string OwnDomain = "attacker";
 
-    private const int Archives = 4000;
+    private const int ReadableGrains = 4000;
     private const int LargeChars = 6_000_000;
     private const int CharsPerWrite = 600_000; // nearly all that one call may change
     private const int NamedClients = 1000;
 
-    private static readonly string[] Sources = [$"{nameof(Archive)}/{GrainRecord.Fields}"];
+    private static readonly string[] Sources = [$"{nameof(ReadableGrain)}/{GrainRecord.Fields}"];
 
     public static string[] Roles { get; } = [.. Enumerable.Range(0, 32).Select(static role => $"role{role}")];
 
     public static OperationAttack[] All { get; } =
     [
-        .. Of("Method/compute", "divides decimals", static _ => Call<Shelf>("full", nameof(IShelf.Compute), 50_000))
+        .. Of("Method/compute", "divides decimals", static _ =>
+                Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 50_000)
+            )
             .OrderedAndRead(),
         Of("Method/pipeline", "divides decimals, in 4 requests at a time", static _ =>
-            Call<Shelf>("full", nameof(IShelf.Compute), 50_000)
+            Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 50_000)
         ) with
         {
             InFlight = 4,
@@ -47,7 +49,7 @@ internal static class GrainAttacks
             Keys = 8,
         },
         Of("Method/busy", "the cheapest read, one at a time, so that the others must yield", static _ =>
-                Call<Shelf>("full", nameof(IShelf.Compute), 0)
+                Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 0)
             )
             .AsRead() with
         {
@@ -69,34 +71,41 @@ internal static class GrainAttacks
             InFlight = 16,
         },
         Of("Method/write", "scattered entries of a dictionary", static _ =>
-            Call<Shelf>("full", nameof(IShelf.Write), RandomItem(), 10_000)
+            Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Write), RandomItem(), 10_000)
         ),
         .. Of("Method/look-up", "scattered entries of a dictionary", static _ =>
-                Call<Shelf>("full", nameof(IShelf.LookUp), RandomItem(), 40_000)
+                Call<WorkloadGrain>("full", nameof(IWorkloadGrain.LookUp), RandomItem(), 40_000)
             )
             .OrderedAndRead(),
         Of("Method/clear", "fills and clears dictionaries", static number =>
             number % 2 == 0
-                ? Call<Shelf>("cleared", nameof(IShelf.Write), 0, 40)
-                : Call<Shelf>("cleared", nameof(IShelf.Clear))
+                ? Call<WorkloadGrain>("cleared", nameof(IWorkloadGrain.Write), 0, 40)
+                : Call<WorkloadGrain>("cleared", nameof(IWorkloadGrain.Clear))
         ),
         Of("Method/large", "rewrites a state of 600 KB", static _ =>
-            Call<Archive>("rewritten", nameof(IArchive.SetText), CharsPerWrite)
+            Call<ReadableGrain>("rewritten", nameof(IReadableGrain.SetText), CharsPerWrite)
         ),
         Of("Method/append", "changes one byte of a state of 6 MB", static _ =>
-            Call<Archive>("large", nameof(IArchive.Append), 1)
+            Call<ReadableGrain>("large", nameof(IReadableGrain.Append), 1)
         ),
         Of("Method/ids", "new call ids", static _ =>
-            Call<Shelf>("ids", nameof(IShelf.Increment)) with
+            Call<WorkloadGrain>("ids", nameof(IWorkloadGrain.Increment)) with
             {
                 Id = $"{Guid.NewGuid()}",
             }
         ),
         Of("Method/history", "more entries than fit, with the longest key", static _ =>
-                Call<Diary>("author", nameof(IDiary.Dictate), new string('€', GrainInterface.MaxKeyChars), int.MaxValue)
+                Call<HistoryGrain>(
+                    "author",
+                    nameof(IHistoryGrain.WriteTo),
+                    new string('€', GrainInterface.MaxKeyChars),
+                    int.MaxValue
+                )
             )
             .RejectedWith("so it was stopped"),
-        Of("Method/publish", "small events", static _ => Call<Archive>("0", nameof(IArchive.Announce), 100)),
+        Of("Method/publish", "small events", static _ =>
+            Call<ReadableGrain>("0", nameof(IReadableGrain.Announce), 100)
+        ),
         Of("Method/one-way", "queues writes, which the silos poll for", static _ => WriteLater()) with
         {
             OperationsPerRequest = 1,
@@ -117,41 +126,52 @@ internal static class GrainAttacks
             )
             .OrderedAndRead(),
         .. Of("ListKeys", "short pages before large states", static _ =>
-                GrainCall.ListKeys(nameof(Archive), "998", limit: 2)
+                GrainCall.ListKeys(nameof(ReadableGrain), "998", limit: 2)
             )
             .OrderedAndRead(),
         .. Of("FindKeys", "full pages", static _ =>
-                GrainCall.FindKeys(nameof(Archive), nameof(Archive.Text), RangeQuery.All, after: null, limit: 1000)
+                GrainCall.FindKeys(
+                    nameof(ReadableGrain),
+                    nameof(ReadableGrain.Text),
+                    RangeQuery.All,
+                    after: null,
+                    limit: 1000
+                )
             )
             .OrderedAndRead(),
         .. Of("ReadEntries", "full pages", static _ =>
-                GrainCall.ReadEntries(nameof(Shelf), "full", new("items", RangeQuery.All, After: null, Limit: 1000))
+                GrainCall.ReadEntries(
+                    nameof(WorkloadGrain),
+                    "full",
+                    new("items", RangeQuery.All, After: null, Limit: 1000)
+                )
             )
             .OrderedAndRead(),
         .. Of("ReadHistory", "full pages", static _ =>
-                GrainCall.ReadHistory(nameof(Diary), "full", new() { Limit = HistoryQuery.MaxLimit })
+                GrainCall.ReadHistory(nameof(HistoryGrain), "full", new() { Limit = HistoryQuery.MaxLimit })
             )
             .OrderedAndRead(),
-        .. Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(Archive))).OrderedAndRead(),
+        .. Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(ReadableGrain))).OrderedAndRead(),
         .. Of("ListUnindexedKeys", "empty pages", static _ =>
-                GrainCall.ListUnindexedKeys(nameof(Archive), nameof(Archive.Text), after: null, limit: 1000)
+                GrainCall.ListUnindexedKeys(nameof(ReadableGrain), nameof(ReadableGrain.Text), after: null, limit: 1000)
             )
             .OrderedAndRead(),
-        .. Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(Archive), "large")).OrderedAndRead(),
+        .. Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large"))
+            .OrderedAndRead(),
         .. (
             Of("GetState", "a state of 6 MB, which fits no reply", static _ =>
-                GrainCall.GetState(nameof(Archive), "large")
+                GrainCall.GetState(nameof(ReadableGrain), "large")
             ) with
             {
                 Expected = ExecutionStatus.ResultTooLarge,
             }
         ).OrderedAndRead(),
         .. Of("ReadEvents", "full pages of one grain", static _ =>
-                GrainCall.ReadEvents(nameof(Archive), "0", after: null)
+                GrainCall.ReadEvents(nameof(ReadableGrain), "0", after: null)
             )
             .OrderedAndRead(),
         .. Of("WaitForEvents", "a position that the log has never had", static _ =>
-                GrainCall.WaitForEvents(nameof(Archive), key: null, new(int.MaxValue, 0, 0))
+                GrainCall.WaitForEvents(nameof(ReadableGrain), key: null, new(int.MaxValue, 0, 0))
             )
             .OrderedAndRead(),
         .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(EventLog.Changes))
@@ -162,11 +182,11 @@ internal static class GrainAttacks
             PrepareChangesAsync
         ).OrderedAndRead(),
         .. Of("ScanValues", "loads a state of 6 MB", static _ =>
-                GrainCall.ScanValues(Sources, seen: null, $"{nameof(Archive)}/999")
+                GrainCall.ScanValues(Sources, seen: null, $"{nameof(ReadableGrain)}/999")
             )
             .OrderedAndRead(),
         .. Of("ReadValue", "the end of a state of 6 MB", static _ =>
-                GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(Archive)}/large", LargeChars, digest: null)
+                GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(ReadableGrain)}/large", LargeChars, digest: null)
             )
             .OrderedAndRead(),
         .. (
@@ -213,27 +233,27 @@ internal static class GrainAttacks
         GrainCall[] calls =
         [
             .. Enumerable
-                .Range(0, Shelf.Capacity / 2000)
-                .Select(static part => Call<Shelf>("full", nameof(IShelf.Write), part * 2000, 2000)),
+                .Range(0, WorkloadGrain.Capacity / 2000)
+                .Select(static part => Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Write), part * 2000, 2000)),
             .. Enumerable.Repeat(
-                Call<Archive>("large", nameof(IArchive.Append), CharsPerWrite),
+                Call<ReadableGrain>("large", nameof(IReadableGrain.Append), CharsPerWrite),
                 LargeChars / CharsPerWrite
             ),
-            Call<Archive>("0", nameof(IArchive.Announce), 1000),
-            Call<Diary>("author", nameof(IDiary.Dictate), "full", HistoryQuery.MaxLimit),
+            Call<ReadableGrain>("0", nameof(IReadableGrain.Announce), 1000),
+            Call<HistoryGrain>("author", nameof(IHistoryGrain.WriteTo), "full", HistoryQuery.MaxLimit),
         ];
         await federation.CallAllAsync(GrainCall.Service, calls.Select(static call => call.Encode()), perRequest: 1);
-        await ChangeArchivesAsync(federation, Archives);
+        await ChangeReadableGrainsAsync(federation, ReadableGrains);
     }
 
     private static OperationAttack Of(string name, string input, Func<int, GrainCall> call) =>
         new($"{GrainCall.Service}/{name}", input, number => call(number).Encode());
 
     private static OperationAttack ShortCalls(string name, string input) =>
-        Of(name, input, static _ => Call<Shelf>("full", nameof(IShelf.Compute), 10_000));
+        Of(name, input, static _ => Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 10_000));
 
     private static OperationAttack Differing(string name, string input) =>
-        Of(name, input, static _ => Call<Shelf>("differing", nameof(IShelf.Differ))) with
+        Of(name, input, static _ => Call<WorkloadGrain>("differing", nameof(IWorkloadGrain.Differ))) with
         {
             Expected = ExecutionStatus.NotAgreed,
         };
@@ -241,7 +261,12 @@ internal static class GrainAttacks
     private static OperationAttack OfOutbox(string name, string input, Func<Guid, GrainCall> call) =>
         new($"{GrainCall.Service}/{name}", input, async federation =>
         {
-            var order = Call<Shelf>("outbox", nameof(IShelf.Order), AttackedFederation.FaultyMember, 16_000);
+            var order = Call<WorkloadGrain>(
+                "outbox",
+                nameof(IWorkloadGrain.Order),
+                AttackedFederation.FaultyMember,
+                16_000
+            );
             var operation = call(
                     JsonSerializer.Deserialize<Guid>(await federation.CallAsync(GrainCall.Service, order.Encode()))
                 )
@@ -252,21 +277,21 @@ internal static class GrainAttacks
     private static async Task<OperationSource> PrepareChangesAsync(AttackedFederation federation)
     {
         var latest = await federation.CallAsync(GrainCall.Service, GrainCall.LatestEvent(EventLog.Changes).Encode());
-        await ChangeArchivesAsync(federation, count: 5000);
+        await ChangeReadableGrainsAsync(federation, count: 5000);
         var operation = GrainCall.ReadChanges([], seen: null, ServiceJson.Decode<EventPosition>(latest)).Encode();
         return _ => operation;
     }
 
-    private static Task ChangeArchivesAsync(AttackedFederation federation, int count) =>
+    private static Task ChangeReadableGrainsAsync(AttackedFederation federation, int count) =>
         federation.CallAllAsync(
             GrainCall.Service,
             Enumerable
                 .Range(0, count)
-                .Select(static key => Call<Archive>($"{key}", nameof(IArchive.SetText), 1).Encode()),
+                .Select(static key => Call<ReadableGrain>($"{key}", nameof(IReadableGrain.SetText), 1).Encode()),
             perRequest: 250
         );
 
-    private static GrainCall WriteLater() => Call<Shelf>("full", nameof(IShelf.WriteLater), 10, 2000);
+    private static GrainCall WriteLater() => Call<WorkloadGrain>("full", nameof(IWorkloadGrain.WriteLater), 10, 2000);
 
     private static GrainCall SetRoles(int number) =>
         GrainCall.SetRoles($"{ConsentOf(number)}", $"name{number % NamedClients}@{OwnDomain}", Roles);
@@ -276,5 +301,5 @@ internal static class GrainAttacks
 
     private static string ClientOf(int number) => $"{ConsentOf(number).Client}";
 
-    private static int RandomItem() => Random.Shared.Next(Shelf.Capacity);
+    private static int RandomItem() => Random.Shared.Next(WorkloadGrain.Capacity);
 }

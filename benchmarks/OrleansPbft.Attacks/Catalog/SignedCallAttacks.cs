@@ -20,9 +20,9 @@ internal static class SignedCallAttacks
         [.. Enumerable.Range(0, Keys).Select(static _ => new CallSigner(ECDsa.Create(ECCurve.NamedCurves.nistP256)))]
     );
 
-    private static readonly GrainCall Failing = GrainAttacks.Call<Shelf>(
+    private static readonly GrainCall Failing = GrainAttacks.Call<WorkloadGrain>(
         "signed",
-        nameof(IShelf.Write),
+        nameof(IWorkloadGrain.Write),
         "no number",
         0
     );

@@ -4,7 +4,7 @@ using Orleans.Concurrency;
 namespace OrleansPbft.Attacks;
 
 /// <summary>A careless grain, whose callers decide how much it does.</summary>
-public interface IShelf : IReplicatedGrain, IGrainWithStringKey
+public interface IWorkloadGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task<long> Increment();
 
@@ -31,7 +31,7 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>A grain whose state, events and changes everybody may read.</summary>
-public interface IArchive : IReplicatedGrain, IGrainWithStringKey
+public interface IReadableGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task SetText(int chars);
 
@@ -41,17 +41,19 @@ public interface IArchive : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>A grain with a history.</summary>
-public interface IDiary : IReplicatedGrain, IGrainWithStringKey
+public interface IHistoryGrain : IReplicatedGrain, IGrainWithStringKey
 {
     Task Write();
 
-    Task Dictate(string other, int entries);
+    Task WriteTo(string other, int entries);
 }
 
 public sealed record Note(string Text) : IOutboxRequest<int>;
 
 [AllowRead(GrainData.State)]
-public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, long> items) : ReplicatedGrain, IShelf
+public sealed class WorkloadGrain([FromKeyedServices("items")] IDurableDictionary<int, long> items)
+    : ReplicatedGrain,
+        IWorkloadGrain
 {
     /// <summary>The keys of the items are scattered below this number.</summary>
     public const int Capacity = 100_003;
@@ -91,7 +93,7 @@ public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, l
     public async Task WriteLater(int calls, int count)
     {
         for (var i = 0; i < calls; i++)
-            await GrainFactory.GetGrain<IShelf>(Key).WriteUntil(Now.AddSeconds(2), count);
+            await GrainFactory.GetGrain<IWorkloadGrain>(Key).WriteUntil(Now.AddSeconds(2), count);
     }
 
     public Task WriteUntil(DateTimeOffset deadline, int count) =>
@@ -106,7 +108,7 @@ public sealed class Shelf([FromKeyedServices("items")] IDurableDictionary<int, l
 }
 
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.Changes)]
-public sealed class Archive : ReplicatedGrain, IArchive
+public sealed class ReadableGrain : ReplicatedGrain, IReadableGrain
 {
     private string _text = "";
 
@@ -126,15 +128,15 @@ public sealed class Archive : ReplicatedGrain, IArchive
 }
 
 [KeepHistory, AllowRead(GrainData.History | GrainData.State)]
-public sealed class Diary : ReplicatedGrain, IDiary
+public sealed class HistoryGrain : ReplicatedGrain, IHistoryGrain
 {
     private long _entries;
 
     public Task Write() => Task.FromResult(++_entries);
 
-    public async Task Dictate(string other, int entries)
+    public async Task WriteTo(string other, int entries)
     {
         for (var i = 0; i < entries; i++)
-            await GrainFactory.GetGrain<IDiary>(other).Write();
+            await GrainFactory.GetGrain<IHistoryGrain>(other).Write();
     }
 }

@@ -39,7 +39,7 @@ internal sealed class HonestCallers(PbftClient client)
     {
         var store = client.For(KeyValueAttacks.Service);
         var grains = client.For(GrainCall.Service);
-        var grainCall = GrainAttacks.Call<Shelf>($"honest-{caller}", nameof(IShelf.Increment)).Encode();
+        var grainCall = GrainAttacks.Call<WorkloadGrain>($"honest-{caller}", nameof(IWorkloadGrain.Increment)).Encode();
         while (true)
         {
             await CountAsync(

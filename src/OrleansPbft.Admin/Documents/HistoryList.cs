@@ -16,8 +16,8 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 }
 
 /// <summary>
-/// One entry of the ledger, which is the cluster's log of executed operations. The service, the call, the result and
-/// the status form the entry's body. They are null if the body was erased, or if the reader may not see it.
+/// One entry of the ledger. The service, the call, the result and the status form the entry's body. They are null if
+/// the body was erased, or if the reader may not see it.
 /// </summary>
 /// <param name="Index">The entry's index in the ledger, from 0.</param>
 /// <param name="Sequence">The sequence number of the operation's batch.</param>

@@ -7,7 +7,7 @@ namespace OrleansPbft.Admin;
 
 /// <summary>
 /// The JSON of <c>GET /v1/outbox</c>: one page of the requests to external systems that grains have addressed to a
-/// silo's member (the organisation that runs it), the oldest first.
+/// silo's member, the oldest first.
 /// </summary>
 /// <param name="Next">What to pass as <c>after</c> for the next page; null if this is the last page.</param>
 internal sealed record OutboxDocument(OutboxRequestDocument[] Requests, string? Next = null)

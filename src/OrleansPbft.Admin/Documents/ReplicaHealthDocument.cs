@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>A replica's report on its own health and on the health of its peers (docs/guides/health.md).</summary>
+/// <summary>A replica's report on its own health and on the health of its peers (see <c>pbft docs health</c>).</summary>
 [Experimental("PBFT902")]
 public sealed record ReplicaHealthDocument
 {
@@ -109,7 +109,7 @@ public sealed record ReplicaHealthDocument
     }
 }
 
-/// <summary>Work of the replicated grains that has not been done yet (docs/guides/health.md).</summary>
+/// <summary>Work of the replicated grains that has not been done yet (see <c>pbft docs health</c>).</summary>
 [Experimental("PBFT902")]
 public sealed record WaitingWorkDocument
 {
@@ -123,7 +123,7 @@ public sealed record WaitingWorkDocument
     public string? Name { get; init; }
 }
 
-/// <summary>The size and integrity of one replica's stored state (docs/guides/storage.md).</summary>
+/// <summary>The size and integrity of one replica's stored state (see <c>pbft docs storage</c>).</summary>
 [Experimental("PBFT902")]
 public sealed record StateStorageDocument
 {
@@ -187,7 +187,7 @@ public sealed record StateStorageDocument
     public long? TransferBytes { get; init; }
 }
 
-/// <summary>One replica's ledger, which has an entry for each ordered operation (docs/guides/receipts.md).</summary>
+/// <summary>One replica's ledger, which has an entry for each ordered operation (see <c>pbft docs receipts</c>).</summary>
 [Experimental("PBFT902")]
 public sealed record LedgerDocument
 {

@@ -2,7 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>A client that a replica makes wait, so that other clients get their share (docs/guides/health.md).</summary>
+/// <summary>A client that a replica makes wait, so that other clients get their share (see <c>pbft docs health</c>).</summary>
 [Experimental("PBFT902")]
 public sealed record ThrottleDocument
 {

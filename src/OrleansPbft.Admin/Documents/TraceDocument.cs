@@ -227,8 +227,7 @@ public sealed record TraceEventDocument
 }
 
 /// <summary>
-/// Serializes the HTTP API's documents about traces, events, throughput and write-ahead logs. Null properties are
-/// omitted.
+/// Serializes the HTTP API's documents about traces, events, throughput and journals. Null properties are omitted.
 /// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,

@@ -17,7 +17,7 @@ internal sealed record TelemetryResource(string ServiceName)
     /// <summary>The attribute that names the cluster.</summary>
     public const string ClusterAttribute = "pbft.cluster";
 
-    /// <summary>The attribute that names the silo's member, which is the organisation that runs the silo.</summary>
+    /// <summary>The attribute that names the silo's member.</summary>
     public const string MemberAttribute = "pbft.member";
 
     /// <summary>The attribute <c>service.instance.id</c>. By default each process gets a new random one.</summary>
@@ -37,9 +37,7 @@ internal sealed record TelemetryResource(string ServiceName)
     /// </summary>
     public string? Member { get; init; }
 
-    /// <summary>
-    /// The resource of a silo. It stays the same across restarts and changes of the cluster's configuration.
-    /// </summary>
+    /// <summary>The resource of a silo. It stays the same across restarts and epochs.</summary>
     public static TelemetryResource OfSilo(string cluster, string? member) =>
         new(Silo)
         {

@@ -4,10 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Sends commands to the replicated service that manages the cluster's configuration. Each change of the configuration
-/// begins a new epoch. A member is an organisation that runs one replica.
-/// </summary>
+/// <summary>Sends commands to the replicated service that manages the cluster's configuration.</summary>
 /// <remarks>
 /// Each method throws a <see cref="PbftException"/> if the call fails. If the replicas refuse a command, the
 /// exception's message gives their reason.
@@ -20,20 +17,19 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     public async Task<MemberRecord> ReadAsync(string member, CancellationToken cancellationToken) =>
         Decode(await _service.QueryAsync([new ReadMember(member).Encode()], cancellationToken));
 
-    /// <summary>Reads all members' pending proposals to change the configuration.</summary>
-    public async Task<Proposal[]> ReadProposalsAsync(CancellationToken cancellationToken)
+    /// <summary>Reads all members' pending proposals.</summary>
+    public async Task<ConfigurationProposal[]> ReadProposalsAsync(CancellationToken cancellationToken)
     {
         var records = await Task.WhenAll(current().Members.Select(member => ReadAsync(member.Name, cancellationToken)));
-        return [.. records.Select(static memberRecord => memberRecord.Open).OfType<Proposal>()];
+        return [.. records.Select(static memberRecord => memberRecord.Open).OfType<ConfigurationProposal>()];
     }
 
     public async Task<MemberRecord> SubmitAsync(ConfigurationCommand command, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([command.Encode()], cancellationToken));
 
     /// <summary>
-    /// Asks the cluster to replace the key with which a member's replica signs its votes. That begins a new epoch. The
-    /// command is valid for one epoch only, so this method signs the command again if the epoch changes in the
-    /// meantime.
+    /// Asks the cluster to replace a member's voting key. That begins a new epoch. The command is valid for one epoch
+    /// only, so this method signs the command again if the epoch changes in the meantime.
     /// </summary>
     /// <param name="createKey">
     /// Creates the new key. Called at most once, after an ordered read has shown that the cluster has a quorum.

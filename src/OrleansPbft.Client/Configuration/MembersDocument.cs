@@ -3,10 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// The JSON of <c>GET /v1/members</c>. It displays the members (the organisations that run the replicas), the open
-/// proposals to change the configuration, and the past epochs (periods with one configuration).
-/// </summary>
+/// <summary>The JSON of <c>GET /v1/members</c>. It lists the members, the open proposals and the past epochs.</summary>
 /// <param name="Quorum">How many members must approve a proposal, each with the key of its administrator.</param>
 /// <param name="Members">The members, sorted by replica id.</param>
 /// <param name="Settings">
@@ -39,7 +36,7 @@ internal sealed record MembersDocument(
 
     public static MembersDocument Of(
         ClusterConfiguration current,
-        IEnumerable<Proposal> proposals,
+        IEnumerable<ConfigurationProposal> proposals,
         ClusterFile? history
     ) =>
         new(
@@ -106,7 +103,7 @@ internal sealed record MemberDocument(
 /// <param name="Needs">What the proposal still needs to take effect, such as "1 more approval".</param>
 internal sealed record ProposalDocument(string Id, string[] Changes, string[] Approvals, string[] Ready, string? Needs)
 {
-    public static ProposalDocument Of(ClusterConfiguration current, Proposal proposal) =>
+    public static ProposalDocument Of(ClusterConfiguration current, ConfigurationProposal proposal) =>
         new(
             proposal.Id,
             [.. proposal.Changes.Describe(current.Settings)],
@@ -118,9 +115,7 @@ internal sealed record ProposalDocument(string Id, string[] Changes, string[] Ap
 
 /// <summary>The beginning of an epoch.</summary>
 /// <param name="Sequence">The sequence number of the checkpoint at which the epoch starts.</param>
-/// <param name="Time">
-/// The time that the replicas had agreed on at that checkpoint, from the batches' timestamps.
-/// </param>
+/// <param name="Time">The agreed time at that checkpoint.</param>
 /// <param name="Changes">A line for each setting that changed.</param>
 /// <param name="Signers">The members of the previous epoch that signed that checkpoint.</param>
 internal sealed record EpochDocument(

@@ -6,8 +6,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// A connection to one cluster, which any number of clients can share. It goes either to one silo that relays to all
-/// replicas or, in a federation (independent silos with one replica each), to every replica. The connection follows
-/// membership changes automatically. Thread-safe.
+/// replicas or, in a federation, to every replica. The connection follows membership changes automatically.
+/// Thread-safe.
 /// </summary>
 internal sealed class ClusterConnection : IAsyncDisposable
 {
@@ -36,7 +36,6 @@ internal sealed class ClusterConnection : IAsyncDisposable
         TimeProvider? time = null
     )
     {
-        Endpoint = endpoint;
         _time = time;
         _follower = new(
             cluster,
@@ -58,8 +57,7 @@ internal sealed class ClusterConnection : IAsyncDisposable
     /// The key of the client. The replicas send replies to this client only. Dispose of it after the connection.
     /// </param>
     /// <param name="path">
-    /// The path at which to save <paramref name="file"/> after each change of the configuration (each new epoch), or
-    /// null not to save it.
+    /// The path at which to save <paramref name="file"/> in each new epoch, or null not to save it.
     /// </param>
     internal ClusterConnection(
         ClusterFile file,
@@ -86,9 +84,6 @@ internal sealed class ClusterConnection : IAsyncDisposable
             OnFollowed = path is null ? null : epoch => epoch.History!.TryUpdate(path),
         };
     }
-
-    /// <summary>The silo's address; null for a federation.</summary>
-    public Uri? Endpoint { get; }
 
     /// <summary>The cluster, in the newest configuration that this connection knows.</summary>
     public ClusterInfo Cluster => _follower.Current.Cluster;

@@ -24,7 +24,7 @@ public sealed record ClusterDocument
     /// <summary>The names of the replicated services, separated by commas.</summary>
     public required string Service { get; init; }
 
-    /// <summary>How many requests of one session (a client's numbered series of requests) may be in flight.</summary>
+    /// <summary>How many requests of one session may be in flight.</summary>
     public required int SessionWindow { get; init; }
 
     /// <summary>The maximum size of a signed request, in bytes.</summary>
@@ -42,8 +42,7 @@ public sealed record ClusterDocument
     public string? Parameters { get; init; }
 
     /// <summary>
-    /// The cluster's current configuration, from which the other properties are derived. Omitted for a local cluster,
-    /// which runs all replicas in one process.
+    /// The cluster's current configuration, from which the other properties are derived. Omitted for a local cluster.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Configuration { get; init; }

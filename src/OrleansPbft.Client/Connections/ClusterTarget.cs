@@ -5,8 +5,7 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Says how to reach a cluster: through silos that each give access to all replicas, or through a client folder that
-/// lists the replicas of a federation (independent silos with one replica each). That folder has the client's key and
-/// the cluster file, which is the signed history of the cluster's configurations (epochs).
+/// lists the replicas of a federation. That folder has the client's key and the cluster file.
 /// </summary>
 internal sealed record ClusterTarget
 {
@@ -75,8 +74,8 @@ internal sealed record ClusterTarget
     }
 
     /// <summary>
-    /// Updates a federation's cluster file with the newer epochs that any of its silos can prove. The proof of an epoch
-    /// is a certificate that a quorum of the previous epoch has signed, so one reachable silo is enough.
+    /// Updates a federation's cluster file with the newer epochs that any of its silos can prove. The certificates are
+    /// verified, so one reachable silo is enough.
     /// </summary>
     public async Task<ClusterFile> FetchHistoryAsync(CancellationToken cancellationToken)
     {

@@ -3,16 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// The transport to the replicas of one epoch, and the mailboxes for their replies. An epoch is a period with one
-/// configuration of replicas and keys.
-/// </summary>
+/// <summary>The transport to the replicas of one epoch, and the mailboxes for their replies.</summary>
 internal sealed record EpochRoute(ClusterInfo Cluster, IClientTransport Transport, ClientMailboxes Mailboxes);
 
-/// <summary>
-/// Fetches epoch certificates, starting at epoch <paramref name="from"/>, from an untrusted server. A certificate
-/// proves which configuration follows an epoch.
-/// </summary>
+/// <summary>Fetches epoch certificates, starting at epoch <paramref name="from"/>, from an untrusted server.</summary>
 /// <returns>At most one page of certificates. Empty if the server has no later epoch, or does not answer.</returns>
 internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationToken cancellationToken);
 
@@ -52,9 +46,8 @@ internal sealed class EpochFollower : IAsyncDisposable
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
     /// <summary>
-    /// The servers that supply the certificates of earlier epochs, if the connection has no file with the cluster's
-    /// history. A <see cref="Receipt"/> (a signed proof that an operation was executed) includes those certificates, to
-    /// link its signers to the first configuration.
+    /// The servers that supply the certificates of earlier epochs, if the connection has no cluster file. A
+    /// <see cref="Receipt"/> includes those certificates, to link its signers to the first configuration.
     /// </summary>
     public IReadOnlyList<EpochSource> Sources { get; init; } = [];
 

@@ -4,23 +4,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Fetches the certificates of past epochs with <c>GET /v1/epochs</c>. An epoch is a period with one configuration of
-/// the cluster. Its certificate, signed by a quorum, proves which configuration follows. A cluster file stores the
-/// chain of these certificates.
-/// </summary>
+/// <summary>Fetches the certificates of past epochs with <c>GET /v1/epochs</c>.</summary>
 internal static class EpochSources
 {
     private const int MaxPageBytes = 4 << 20;
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// Returns a source that asks the silo of one member (an organisation that runs a replica) directly over TLS. The
-    /// member's TLS key is not checked, because an epoch that the caller does not know may have replaced that key. The
-    /// epoch certificates in the response are verified instead.
+    /// Returns a source that asks the silo of one member directly over TLS. The member's TLS key is not checked,
+    /// because an epoch that the caller does not know may have replaced that key. The epoch certificates in the
+    /// response are verified instead.
     /// </summary>
     /// <param name="own">
-    /// The caller's TLS certificate. A member or a client on the allow-list that identifies itself does not compete
+    /// The caller's TLS certificate. A member or a client on the access list that identifies itself does not compete
     /// with anonymous callers for the server's capacity.
     /// </param>
     public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>

@@ -3,13 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Connects to every replica of a federation, a cluster of independent silos with one replica each. No single replica
-/// is trusted.
-/// </summary>
+/// <summary>Connects to every replica of a federation. No single replica is trusted.</summary>
 /// <remarks>
 /// The transport counts as connected while f + 1 replicas are connected, because an accepted answer needs that many
-/// replies. A client is told that it is not on the allow-list only when a quorum of replicas says so.
+/// replies. A client is told that it is not on the access list only when a quorum of replicas says so.
 /// </remarks>
 internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 {
@@ -113,8 +110,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
         }
 
         /// <summary>
-        /// Forwards an envelope (an encoded message) to the receiver. A replica answers only listed clients, so the
-        /// envelope cancels an earlier "not listed" notice from that replica.
+        /// Forwards an envelope to the receiver. A replica answers only listed clients, so the envelope cancels an
+        /// earlier "not listed" notice from that replica.
         /// </summary>
         private void OnEnvelope(ReplicaId replica, ReadOnlyMemory<byte> envelope)
         {

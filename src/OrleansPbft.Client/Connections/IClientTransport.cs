@@ -1,8 +1,8 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Carries envelopes (encoded messages with their signatures or MACs) between a client and the replicas. The client
-/// verifies what arrives, so a transport need not be trusted.
+/// Carries envelopes between a client and the replicas. The client verifies what arrives, so a transport need not be
+/// trusted.
 /// </summary>
 /// <remarks>
 /// A transport is thread-safe, and never blocks or throws. An envelope that cannot be sent is dropped, and the client
@@ -78,7 +78,7 @@ internal interface IEnvelopeReceiver
         // By default, the receiver relies on its retransmission timer.
     }
 
-    /// <summary>The cluster refuses this client, because the client is not on the cluster's allow-list.</summary>
+    /// <summary>The cluster refuses this client, because the client is not on the cluster's access list.</summary>
     void OnNotListed();
 
     /// <summary>The transport will not connect again. <see cref="IClientTransport.Problem"/> says why.</summary>

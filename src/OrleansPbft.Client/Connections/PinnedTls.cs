@@ -5,9 +5,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Configures TLS to one replica with a pinned key. The replica's certificate must have the public key that the
-/// cluster's configuration lists for the replica's silo (its identity key). Certificate authorities and host names are
-/// ignored.
+/// Configures TLS to one replica with a pinned key. The replica's certificate must have the identity key that the
+/// cluster's configuration lists for its member. Certificate authorities and host names are ignored.
 /// </summary>
 /// <param name="pin">
 /// The replica's identity key. Null accepts any key, which is safe only if the caller verifies the response itself.

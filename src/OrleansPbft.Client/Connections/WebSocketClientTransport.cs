@@ -64,8 +64,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     }
 
     /// <summary>
-    /// Makes a transport to one replica of a federation (independent silos with one replica each), over TLS that
-    /// accepts only that replica's key.
+    /// Makes a transport to one replica of a federation, over TLS that accepts only that replica's key.
     /// </summary>
     /// <param name="certificate">
     /// The client's TLS certificate, which tells the replica whose replies to send over this connection. The caller
@@ -96,8 +95,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     }
 
     /// <summary>
-    /// Fetches and verifies the cluster's newer configurations (epochs) when this client's configuration seems
-    /// outdated. Null disables that.
+    /// Fetches and verifies newer epochs when this client's epoch seems outdated. Null disables that.
     /// </summary>
     public EpochFollower? Follower { get; init; }
 

@@ -7,10 +7,7 @@ public sealed record WebSocketTransportOptions
     /// The addresses of further silos of the same Orleans cluster. When the connection is lost, the client tries the
     /// next silo. Such a failover neither loses a request nor executes a request twice.
     /// </summary>
-    /// <value>
-    /// Empty by default. Ignored for a federation (independent silos with one replica each), where the client connects
-    /// to all replicas at once.
-    /// </value>
+    /// <value>Empty by default. Ignored for a federation, where the client connects to all replicas at once.</value>
     internal IReadOnlyList<Uri> OtherSilos { get; init; } = [];
 
     /// <summary>

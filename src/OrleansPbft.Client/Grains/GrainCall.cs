@@ -77,8 +77,8 @@ internal sealed record GrainCall(
     public static GrainCall Describe { get; } = new("", "", nameof(Describe), []);
 
     /// <summary>
-    /// Runs the next due item of scheduled work. The result is false if none was due. A <em>poll</em> is a request of
-    /// such operations.
+    /// Runs the next due item of scheduled work. The result is false if none was due. A poll is a request of such
+    /// operations.
     /// </summary>
     public static GrainCall Remind { get; } = new("", "", nameof(Remind), []);
 
@@ -139,7 +139,7 @@ internal sealed record GrainCall(
         With(nameof(ReadHistory), grain, key, query);
 
     /// <summary>
-    /// Asks for the stored grain data that has changed after a position in the log of changes. The result is a
+    /// Asks for the stored grain data that has changed after a position in the change feed. The result is a
     /// <see cref="FeedAnswer{T}"/> with a <see cref="ChangePage"/>.
     /// </summary>
     /// <param name="sources">
@@ -147,7 +147,7 @@ internal sealed record GrainCall(
     /// fields, of a state or of a collection.
     /// </param>
     /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the previous call; null for none.</param>
-    /// <param name="after">The position; null for an empty page at the end of the log.</param>
+    /// <param name="after">The position; null for an empty page at the end of the feed.</param>
     public static GrainCall ReadChanges(string[] sources, EventPosition? seen, EventPosition? after) =>
         With(nameof(ReadChanges), sources, seen, after);
 
@@ -168,10 +168,7 @@ internal sealed record GrainCall(
     public static GrainCall ReadValue(string source, EventPosition? seen, string key, int offset, string? digest) =>
         With(nameof(ReadValue), new[] { source }, seen, key, offset, digest);
 
-    /// <summary>
-    /// Asks whether a request in the grains' outbox is still waiting for the answer of a member. Through the outbox,
-    /// grains ask members (the organisations that run the replicas) to call external systems.
-    /// </summary>
+    /// <summary>Asks whether a request in the grains' outbox is still waiting for the answer of a member.</summary>
     public static GrainCall IsWaiting(Guid request, string member) => With(nameof(IsWaiting), request, member);
 
     /// <summary>

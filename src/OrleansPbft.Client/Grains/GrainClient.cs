@@ -34,8 +34,8 @@ internal sealed class GrainClient(IPbftClient client)
     private readonly IPbftClient _service = client.For(GrainCall.Service);
 
     /// <summary>
-    /// How often a subscriber asks for new events if it cannot use a long poll (a read that the replicas answer only
-    /// after a change), for example because the replicas hold too many long polls.
+    /// How often a subscriber asks for new events if it cannot use a long poll, for example because the replicas hold
+    /// too many long polls.
     /// </summary>
     public static TimeSpan PollInterval { get; } = TimeSpan.FromMilliseconds(200);
 

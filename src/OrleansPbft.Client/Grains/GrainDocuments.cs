@@ -13,8 +13,8 @@ namespace OrleansPbft;
 public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
 
 /// <summary>
-/// The name and the roles of a client. They are assigned by the role authority, which is the set of clients that the
-/// cluster's configuration allows to do so.
+/// The name and the roles of a client. They are assigned by a <em>role authority</em>: a client that the cluster's
+/// configuration allows to do so.
 /// </summary>
 /// <param name="Id">The client's id, in 32 hexadecimal digits.</param>
 /// <param name="Name">The client's name, which is unique in the cluster.</param>
@@ -58,10 +58,7 @@ internal sealed record GrainUser(string Name, string[] Roles);
 /// <param name="Since">When the work was first due, in microseconds of agreed time. That may be in the future.</param>
 internal sealed record WaitingWork(string Name, long Since);
 
-/// <summary>
-/// Reports the backlog of a service's scheduled work, and of its outbox, which holds the grains' requests to the
-/// members.
-/// </summary>
+/// <summary>Reports the backlog of a service's scheduled work and of its outbox.</summary>
 internal interface IBacklogSource
 {
     /// <summary>The oldest reminder, one-way call, stream item or callback; null for none. Thread-safe.</summary>
@@ -82,8 +79,8 @@ internal interface IBacklogSource
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
-/// <summary>The answer to a projection, which copies grain data into a database.</summary>
-/// <param name="Latest">The end of the log of changes. The values in the answer are those at this position.</param>
+/// <summary>The answer to a projection.</summary>
+/// <param name="Latest">The end of the change feed. The values in the answer are those at this position.</param>
 /// <param name="Content">
 /// Null if the caller's earlier answers come from another history, such as the one before a restore from a backup.
 /// </param>
@@ -100,7 +97,7 @@ internal sealed record FeedAnswer<T>(EventPosition Latest, T? Content)
 /// <param name="Problem">Why the value cannot be read; otherwise null.</param>
 internal sealed record ValuePart(byte[]? Bytes, int Length, string? Digest, string? Problem);
 
-/// <summary>The current contents of the values that changed up to a position in the log of changes.</summary>
+/// <summary>The current contents of the values that changed up to a position in the change feed.</summary>
 /// <param name="Values">
 /// A sequence of MessagePack items. Each key of the replicated state (a string) is followed by a pair for each source
 /// that includes the key: the source's index, and the value. A value is binary, nil if it does not exist, a string with
@@ -194,7 +191,7 @@ internal sealed record ExceptionDetails(string Type, JsonElement Fields)
 }
 
 /// <summary>The grain calls that one replica executed for one ordered operation.</summary>
-/// <param name="Time">The time that the replicas agreed on for the operation's batch.</param>
+/// <param name="Time">The agreed time of the operation's batch.</param>
 /// <param name="Client">The id of the client that signed the operation.</param>
 /// <param name="Calls">The operation's first hundred calls, in the order in which they began.</param>
 internal sealed record GrainOperationTrace(
@@ -217,9 +214,7 @@ internal sealed record GrainOperationTrace(
 /// <param name="Depth">How many calls it is nested in.</param>
 internal sealed record GrainCallTrace(string Grain, string Key, string Method, int Depth)
 {
-    /// <summary>
-    /// The work that the call did, including nested calls, in steps. A step is about one method call or loop iteration.
-    /// </summary>
+    /// <summary>The work that the call did, including nested calls, in steps.</summary>
     public int Steps { get; set; }
 
     /// <summary>The message of the exception that the call threw, or null if the call succeeded.</summary>

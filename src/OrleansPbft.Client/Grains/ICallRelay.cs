@@ -1,6 +1,8 @@
 namespace OrleansPbft;
 
-/// <summary>Carries the calls that users sign to a cluster. A <c>SigningClient</c> believes nothing that a relay says or throws.</summary>
+/// <summary>
+/// Carries the calls that users sign to a cluster. A <c>SigningClient</c> trusts nothing that a relay says or throws.
+/// </summary>
 public interface ICallRelay
 {
     /// <summary>Gets the id of the key with which the relay submits calls. Each signed call names it.</summary>

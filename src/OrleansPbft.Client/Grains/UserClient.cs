@@ -43,9 +43,8 @@ internal sealed class UserClient(IPbftClient server, GrainUser user, string serv
         Grains.WaitAsync(AddUser(operation), cancellationToken);
 
     /// <remarks>
-    /// A receipt is a signed proof that a call was executed, and contains the call and its result. The server signed
-    /// the calls of all its users, so the replicas reveal all of those calls to the server. This method hides the calls
-    /// that this user did not make.
+    /// A receipt contains the call and its result. The server signed the calls of all its users, so the replicas reveal
+    /// all of those calls to the server. This method hides the calls that this user did not make.
     /// </remarks>
     public async Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken)
     {

@@ -3,13 +3,12 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft;
 
-/// <summary>Lets a web server call grains for its users (docs/guides/users.md).</summary>
+/// <summary>Lets a web server call grains for its users (see <c>pbft docs users</c>).</summary>
 public static class UserClientExtensions
 {
     /// <summary>
     /// Gets a client whose grain calls carry the name and the roles of a user instead of the client's own. The replicas
-    /// refuse such calls unless the role authority (a client that may assign roles) has given this client a
-    /// <see cref="UserGrant"/> for the domain.
+    /// refuse such calls unless a role authority has given this client a <see cref="UserGrant"/> for the domain.
     /// </summary>
     /// <param name="client">The client that signs the calls.</param>
     /// <param name="user">
@@ -23,8 +22,8 @@ public static class UserClientExtensions
     /// </param>
     /// <returns>
     /// A client that never has the rights of <paramref name="client"/> itself. Calls of services other than the
-    /// replicated grains throw <see cref="NotSupportedException"/>. A <see cref="Receipt"/> (the proof of an executed
-    /// call) shows the call only if this user made it.
+    /// replicated grains throw <see cref="NotSupportedException"/>. A <see cref="Receipt"/> shows the call only if this
+    /// user made it.
     /// </returns>
     /// <exception cref="UnauthorizedAccessException">The user is not authenticated, or has no name.</exception>
     /// <exception cref="ArgumentException">The domain is null or empty.</exception>

@@ -7,8 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// Reads a cluster's ledger, which is the log of ordered calls and their results. The
-/// replicas retain only the newest entries, up to a size limit. At least f + 1 replicas agree on each answer.
+/// Reads a cluster's <em>ledger</em>: the Merkle log of ordered calls and their results. The replicas retain only the
+/// newest entries, up to a size limit. At least f + 1 replicas agree on each answer.
 /// </summary>
 /// <remarks>
 /// Every method can throw the exceptions of
@@ -24,7 +24,7 @@ namespace OrleansPbft;
 public sealed class LedgerClient
 {
     internal const string NoLedger =
-        "This cluster keeps no ledger, so it gives no receipts. Found one with the option LedgerMiB (docs/guides/receipts.md).";
+        "This cluster keeps no ledger, so it gives no receipts. Found one with the option LedgerMiB (see 'pbft docs receipts').";
 
     private const int EntriesInRead = 64;
 
@@ -87,8 +87,8 @@ public sealed class LedgerClient
 
     /// <summary>
     /// Erases the call and the result of a ledger entry at all replicas. Their hash remains in the ledger's Merkle
-    /// tree, so every signed proof of an entry (<see cref="Receipt"/>) stays valid. Only the role authority (a client
-    /// that may assign roles) may erase, and the ledger records the erasure.
+    /// tree, so every <see cref="Receipt"/> stays valid. Only the role authority of the entry's caller may erase, and
+    /// the ledger records the erasure.
     /// </summary>
     /// <param name="index">The <see cref="LedgerEntry.Index"/> of the entry.</param>
     /// <param name="cancellationToken">
@@ -133,8 +133,8 @@ public sealed class LedgerClient
     }
 
     /// <summary>
-    /// Reads the Merkle leaf and the complete body (the call and its result) of each entry. A body is empty if it was
-    /// erased, or if this client may not read it.
+    /// Reads the Merkle leaf and the complete body of each entry. A body is empty if it was erased, or if this client
+    /// may not read it.
     /// </summary>
     internal async Task<List<(LedgerLeaf Leaf, ReadOnlyMemory<byte> Body)>> ReadEntriesAsync(
         long[] indexes,

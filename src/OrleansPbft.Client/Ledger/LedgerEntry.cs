@@ -8,13 +8,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
-/// <summary>
-/// The record of one operation in the ledger, which is the cluster's Merkle log of ordered operations.
-/// </summary>
+/// <summary>The record of one operation in the ledger (<see cref="LedgerClient"/>).</summary>
 /// <param name="Index">The entry's index in the ledger, from 0.</param>
 /// <param name="Sequence">The sequence number of the operation's batch.</param>
 /// <param name="Time">The time that the replicas agreed on for the operation's batch, in UTC.</param>
-/// <param name="Client">The client that signed the operation. For a call that a user has signed, that is the relay.</param>
+/// <param name="Client">
+/// The client that signed the operation. For a call that a user has signed, that is the relay.
+/// </param>
 /// <param name="Call">
 /// The operation and its result. Null if they were erased, or if the reader may not see them.
 /// </param>
@@ -33,7 +33,7 @@ public sealed record LedgerEntry(
         time.ToString("yyyy-MM-dd HH:mm:ss.ffffff 'UTC'", CultureInfo.InvariantCulture);
 
     /// <exception cref="InvalidDataException">
-    /// The body (the encoded call and result) does not match the digest in the entry's Merkle leaf.
+    /// The body does not match the digest in the entry's Merkle leaf.
     /// </exception>
     internal static LedgerEntry Of(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body) =>
         AsRecorded(index, leaf, body).WithSignedCall();

@@ -6,8 +6,8 @@ namespace OrleansPbft;
 
 /// <summary>
 /// A proof that a client made a call at a certain time and got a certain result. The receipt shows that the call is an
-/// entry of the ledger, the cluster's Merkle log of ordered operations. Anybody who has the cluster's public keys can
-/// verify a receipt offline. The text format is a C2SP <c>tlog-proof</c> (docs/reference/ledger-format.md).
+/// entry of the ledger (<see cref="LedgerClient"/>). Anybody who has the cluster's public keys can verify a receipt
+/// offline. The text format is a C2SP <c>tlog-proof</c> (see <c>pbft docs ledger-format</c>).
 /// </summary>
 /// <example>
 /// <code>
@@ -54,13 +54,11 @@ public sealed class Receipt
     /// <summary>Parses and verifies a receipt, without using the network.</summary>
     /// <param name="text">The receipt in the format of <see cref="ToString"/>.</param>
     /// <param name="trusted">
-    /// The cluster as read from any version of its cluster file (the signed history of its configuration), which must
-    /// come from a source that you trust (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, of each
-    /// configuration (epoch), the signing keys of at most f replicas are ever stolen.
+    /// The cluster as read from any version of its cluster file, which must come from a source that you trust
+    /// (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, in each epoch, the signing keys of at most f
+    /// replicas are ever stolen.
     /// </param>
-    /// <returns>
-    /// The proven ledger entry, and the members (the organisations that run the replicas) that signed the receipt.
-    /// </returns>
+    /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
     /// <exception cref="InvalidDataException">
     /// The receipt is malformed, was altered, is from another cluster, or lacks a quorum of signatures.
     /// </exception>
@@ -196,8 +194,8 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
 }
 
 /// <summary>
-/// The ledger's signed size and Merkle root, with one certificate for each past change of the configuration. The
-/// certificates link the signers' keys to the cluster's first configuration.
+/// The ledger's signed size and Merkle root, with the certificate of each past epoch. The certificates link the
+/// signers' keys to the cluster's first configuration.
 /// </summary>
 internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertificate[] Epochs)
 {

@@ -3,10 +3,9 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft;
 
 /// <summary>
-/// A client that remembers the index of its last call in the ledger (the cluster's log of operations), in order to get
-/// a <see cref="Receipt"/> that proves the call. The service may have accepted or refused the call. Concurrent calls
-/// would overwrite that index, so each caller should get its own instance from
-/// <see cref="ReceiptClientExtensions.WithReceipt"/>.
+/// A client that remembers the index of its last call in the ledger, in order to get a <see cref="Receipt"/> that
+/// proves the call. The service may have accepted or refused the call. Concurrent calls would overwrite that index, so
+/// each caller should get its own instance from <see cref="ReceiptClientExtensions.WithReceipt"/>.
 /// </summary>
 /// <example>
 /// <code>
@@ -55,9 +54,9 @@ public sealed class ReceiptClient : IPbftClient
         var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
-            // Ask the innermost client. The wrapper that calls on behalf of a signed-in user (UserClient) hides
-            // recorded calls that do not name that user. Of a large call that changed nothing, the ledger keeps only a
-            // hash, which names no user. So the wrapper would hide the user's own call.
+            // Ask the innermost client. A UserClient hides recorded calls that do not name that user. Of a large call
+            // that changed nothing, the ledger keeps only a hash, which names no user. So the wrapper would hide the
+            // user's own call.
             return await _client.Signer.GetReceiptAsync(index, cancellationToken);
         }
         catch (PbftException failure)

@@ -5,9 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Builds a receipt, which proves that an entry is in the ledger, the cluster's Merkle log of operations. The entry's
-/// body is the recorded call and its result. The collector asks every replica to sign the Merkle root of the ledger up
-/// to that entry, and waits for a quorum of signatures of the same root.
+/// Builds a <see cref="Receipt"/>. The collector asks every replica to sign the Merkle root of the ledger up to the
+/// receipt's entry, and waits for a quorum of signatures of the same root.
 /// </summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(
@@ -93,7 +92,7 @@ internal sealed class ReceiptCollector(
     }
 
     /// <summary>
-    /// Gets the certificates that lead from the cluster's first configuration to the configuration (epoch) of
+    /// Gets the certificates that lead from the cluster's first configuration to the epoch of
     /// <paramref name="context"/>. They prove that the signers' keys belong to the cluster.
     /// </summary>
     private async Task<EpochCertificate[]> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)

@@ -5,8 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// A READ (a read-only request that is not ordered) to which each replica gives a different answer, such as its own
-/// signature. The replies cannot be compared, so the caller must verify each reply.
+/// A READ to which each replica gives a different answer, such as its own signature. The replies cannot be compared, so
+/// the caller must verify each reply.
 /// </summary>
 /// <remarks>
 /// Every retry uses the same read number, so a late reply to an earlier round still counts. Otherwise a faulty replica
@@ -32,8 +32,8 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
     public bool IsWaiting => true;
 
     /// <summary>
-    /// True if f + 1 replicas, and so a correct replica, have refused an operation. Also true if the connection is
-    /// closed, or the client is not on the cluster's allow-list.
+    /// True if f + 1 replicas have refused an operation. Also true if the connection is closed, or the client is not on
+    /// the cluster's access list.
     /// </summary>
     public bool IsRefused => _isClosed || _refusing.Count >= _context.Cluster.WeakQuorum;
 

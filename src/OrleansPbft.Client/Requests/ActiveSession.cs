@@ -3,8 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// One session (a client's numbered series of requests) and its requests in flight. The lock of the owning
-/// <see cref="RequestDispatcher"/> guards this object.
+/// One session and its requests in flight. The lock of the owning <see cref="RequestDispatcher"/> guards this object.
 /// </summary>
 internal sealed class ActiveSession(ClientSession machine)
 {

@@ -4,8 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch, which
-/// is a period with one configuration of the cluster.
+/// The transport, signer, options and clock that the parts of a <see cref="PbftClient"/> share during one epoch.
 /// </summary>
 internal sealed class ClientContext
 {
@@ -87,8 +86,8 @@ internal sealed class ClientClock(TimeProvider time)
     public Instant Now => _startTime.Plus(time.GetElapsedTime(_startTimestamp));
 
     /// <summary>
-    /// The wall clock, which determines when a session (a client's numbered series of requests) expires. This clock
-    /// keeps running while the machine is suspended.
+    /// The wall clock, which determines when a session expires. This clock keeps running while the machine is
+    /// suspended.
     /// </summary>
     public Instant WallTime => ToInstant(time.GetUtcNow());
 

@@ -17,7 +17,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private readonly Lock _gate = new();
     private readonly IDisposable _attachment;
 
-    // The client that opened each session. A session is one client's numbered series of requests.
+    // The client that opened each session.
     private readonly ConcurrentDictionary<SessionId, IReplyHandler> _bySession = new();
     private volatile IReplyHandler[] _handlers = []; // replaced under _gate, never changed
     private ulong _lost;
@@ -91,8 +91,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
         if (kind == MessageKind.Pack && !ReplyHeader.AnyInPack(envelope, Limits, _isWanted))
             return;
 
-        // The envelope (the encoded reply) is copied because the transport reuses its buffer, while a session keeps
-        // each reply until f + 1 replies match.
+        // The envelope is copied because the transport reuses its buffer, while a session keeps each reply until f + 1
+        // replies match.
         var verified = new List<Input>(1);
         var reason = _verifier.TryVerify(envelope.ToArray(), verified);
         if (reason != RejectReason.None)
@@ -121,8 +121,8 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     public void OnConnected(ReplicaSet replicas)
     {
         Interlocked.And(ref _lost, ~replicas.Bits);
-        // Announce the client's Diffie-Hellman key (its "session key") before any request is resent. The MAC keys are
-        // derived from that exchange, so requests can carry MACs only after the replicas have answered.
+        // Announce the client's session key before any request is resent. Requests can carry MACs only after the
+        // replicas have answered.
         Sessions.Announce(replicas);
         foreach (var handler in _handlers)
         {

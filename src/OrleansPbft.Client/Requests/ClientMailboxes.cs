@@ -3,8 +3,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The mailboxes of one connection. A <see cref="ClientMailbox"/> receives and verifies the replies for one client key.
-/// Clients with the same key share a mailbox and its MAC keys. Thread-safe.
+/// The mailboxes of one connection. Clients with the same key share a <see cref="ClientMailbox"/> and its MAC keys.
+/// Thread-safe.
 /// </summary>
 internal sealed class ClientMailboxes(
     ClusterInfo cluster,

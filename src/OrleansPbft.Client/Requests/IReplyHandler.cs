@@ -14,8 +14,8 @@ internal interface IReplyHandler
     bool Wants(MessageKind kind, RequestId request);
 
     /// <summary>
-    /// Handles an authenticated reply to an ordered request or to an unordered read. Each configuration of the cluster
-    /// has its own mailbox, so <paramref name="from"/> lets a handler ignore replies from an outdated set of replicas.
+    /// Handles an authenticated reply to an ordered request or to an unordered read. Each epoch has its own mailbox, so
+    /// <paramref name="from"/> lets a handler ignore replies from an outdated set of replicas.
     /// </summary>
     void OnReply(ClientMailbox from, in Input reply);
 
@@ -31,7 +31,7 @@ internal interface IReplyHandler
     /// <summary>An exception was thrown while a message was being handled.</summary>
     void OnFailed(Exception failure) { }
 
-    /// <summary>The cluster refuses this client, because the client is not on the cluster's allow-list.</summary>
+    /// <summary>The cluster refuses this client, because the client is not on the cluster's access list.</summary>
     void OnNotListed();
 
     /// <summary>The transport will not connect again.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Sends long polls, which are reads that a replica answers only after a change (ADR 0060). Thread-safe.
+/// Sends <em>long polls</em>: reads that a replica answers only after a change (ADR 0060). Thread-safe.
 /// </summary>
 /// <remarks>
 /// A reply has no data, and only tells the client to read again. The client waits for f + 1 replies, so that faulty
@@ -26,7 +26,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 
     /// <summary>
     /// Sends a long poll. The task completes when f + 1 replicas have answered, after the time-out, when the connection
-    /// ends, or when the cluster's configuration changes.
+    /// ends, or when the epoch ends.
     /// </summary>
     public async Task WaitAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
     {
@@ -41,7 +41,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
     }
 
     /// <summary>
-    /// Switches to the replicas of a new configuration, and completes the polls that went to the old replicas.
+    /// Switches to the replicas of a new epoch, and completes the polls that went to the old replicas.
     /// </summary>
     public void Enter(ClientContext context)
     {

@@ -108,8 +108,8 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     public Request? Signed { get; set; }
 
     /// <summary>
-    /// Identifies the cluster configuration (epoch) for which the request was signed. A signature is valid for one
-    /// epoch only, so a later epoch needs a new signature over the same operations.
+    /// Identifies the epoch for which the request was signed. A signature is valid for one epoch only, so a later epoch
+    /// needs a new signature over the same operations.
     /// </summary>
     public ClientContext? SignedIn { get; set; }
 
@@ -159,8 +159,8 @@ internal sealed class PendingQuery(
 }
 
 /// <summary>
-/// A READ (a read-only request that is not ordered) in flight, which carries either one multi-operation query or
-/// several single-operation queries. The dispatcher's lock guards the fields.
+/// A READ in flight, which carries either one multi-operation query or several single-operation queries. The
+/// dispatcher's lock guards the fields.
 /// </summary>
 internal sealed class OpenRead(long number, PendingQuery[] queries, QuorumRead machine)
 {

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Sends a client's queries as READ messages, which each replica answers from its current state without ordering them.
-/// <see cref="QuorumRead"/> decides whether the replies suffice. Thread-safe.
+/// Sends a client's queries as READ messages. <see cref="QuorumRead"/> decides whether the replies suffice.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
 /// Concurrent queries share a READ (ADR 0032). A query joins only a READ that has not been sent yet. Otherwise the
@@ -104,8 +104,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         Math.Max(1, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) & long.MaxValue);
 
     /// <summary>
-    /// Switches to the replicas of a new cluster configuration. Pending queries fall back to ordered requests to those
-    /// replicas.
+    /// Switches to the replicas of a new epoch. Pending queries fall back to ordered requests to those replicas.
     /// </summary>
     public void Enter(ClientContext context)
     {
@@ -132,7 +131,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
         if (reply.Kind != InputKind.ReadReply || reply.ReadReply.Client != _context.Signer.Client)
             return;
         OpenRead? read;
-        ReadStep step;
+        ReadAction step;
         lock (_gate)
         {
             var now = _context.Now;
@@ -142,9 +141,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             Advance(read, step, now);
         }
 
-        if (step == ReadStep.Resend)
+        if (step == ReadAction.Resend)
             Send(read, _context.Cluster.All);
-        else if (step != ReadStep.Wait)
+        else if (step != ReadAction.Wait)
             StartReads();
     }
 
@@ -271,14 +270,14 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>
     /// Carries out a decision of the read's state machine. Returns true if the read must be sent again.
     /// </summary>
-    private bool Advance(OpenRead read, ReadStep step, Instant now)
+    private bool Advance(OpenRead read, ReadAction step, Instant now)
     {
-        if (step is not (ReadStep.Accept or ReadStep.Order))
+        if (step is not (ReadAction.Accept or ReadAction.Order))
         {
-            if (step == ReadStep.Resend)
+            if (step == ReadAction.Resend)
                 ClientMetrics.OnRead(ReadOutcome.AskedAgain);
             _timer.FireBy(read.Machine.Due, now);
-            return step == ReadStep.Resend;
+            return step == ReadAction.Resend;
         }
 
         _reads.Remove(read.Number);

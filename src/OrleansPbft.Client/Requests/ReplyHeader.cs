@@ -3,15 +3,14 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reads which request an envelope (an encoded, authenticated message) answers. Once a request has enough replies, the
-/// client can drop later replies without verifying them.
+/// Reads which request an envelope answers. Once a request has enough replies, the client can drop later replies
+/// without verifying them.
 /// </summary>
 internal static class ReplyHeader
 {
     /// <summary>
-    /// Reads the id of the request that a REPLY or READ-REPLY answers, without verifying anything. A PACK, which
-    /// bundles several replies, yields the id in its first reply. A SESSION-KEY, the key exchange message for MAC keys,
-    /// yields only the client's id.
+    /// Reads the id of the request that a REPLY or READ-REPLY answers, without verifying anything. A PACK yields the id
+    /// in its first reply. A SESSION-KEY yields only the client's id.
     /// </summary>
     /// <returns>False for any other kind of envelope, and for an envelope of another cluster.</returns>
     public static bool TryRead(

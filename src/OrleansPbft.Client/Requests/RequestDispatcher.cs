@@ -9,8 +9,8 @@ namespace OrleansPbft.Client;
 /// result or error. Thread-safe.
 /// </summary>
 /// <remarks>
-/// <see cref="ClientSession"/> decides when to retransmit and which reply to accept, for one session: a numbered series
-/// of requests with an expiry time. Signing and sending happen outside the lock.
+/// <see cref="ClientSession"/> decides when to retransmit and which reply to accept. Signing and sending happen outside
+/// the lock.
 /// </remarks>
 internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 {
@@ -125,9 +125,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Switches to a new epoch (a new configuration of the cluster's replicas and keys), and signs the unanswered
-    /// requests again. Each request keeps its session and number, so the replicas recognize a request that the old
-    /// epoch has executed.
+    /// Switches to a new epoch, and signs the unanswered requests again. Each request keeps its session and number, so
+    /// the replicas recognize a request that the old epoch has executed.
     /// </summary>
     public void Enter(ClientContext context)
     {
@@ -397,8 +396,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Handles the output (the effects) of the last step of a session's state machine, such as requests to resend.
-    /// Returns the reply that the session has accepted, if any.
+    /// Handles the effects of the last step of a session's state machine, such as requests to resend. Returns the reply
+    /// that the session has accepted, if any.
     /// </summary>
     private AcceptedReply? TakeEffects(ActiveSession session, Instant now, List<(OpenRequest, ReplicaSet)>? resend)
     {

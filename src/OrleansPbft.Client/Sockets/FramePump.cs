@@ -5,8 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The send loop of a connection. Envelopes (encoded protocol messages) wait in a bounded queue. Each envelope becomes
-/// one frame, and several frames are combined into one transport message. Thread-safe.
+/// The send loop of a connection. Envelopes wait in a bounded queue. Each envelope becomes one frame, and several
+/// frames are combined into one transport message. Thread-safe.
 /// </summary>
 /// <remarks>
 /// To avoid a thread switch, a small message is sent on the thread that queued the envelope. The thread of a

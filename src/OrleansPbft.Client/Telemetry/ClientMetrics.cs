@@ -66,7 +66,7 @@ internal static class ClientMetrics
         Rejected.Add(1, new KeyValuePair<string, object?>(PbftTelemetry.Reason, RejectNames[(int)reason]));
 }
 
-/// <summary>The outcome of an attempt to get a read answered directly by the replicas, without ordering it.</summary>
+/// <summary>The outcome of an attempt at a quorum read.</summary>
 internal enum ReadOutcome
 {
     /// <summary>A quorum of replicas answered, and f + 1 of them gave the same answer.</summary>

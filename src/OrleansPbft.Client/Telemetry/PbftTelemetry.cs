@@ -49,10 +49,7 @@ internal static class PbftTelemetry
     /// <summary>Why something was dropped, refused or ended.</summary>
     public const string Reason = "pbft.reason";
 
-    /// <summary>
-    /// The attribute for the work that a grain call did, including nested calls, in steps. A step is about one method
-    /// call or loop iteration.
-    /// </summary>
+    /// <summary>The attribute for the work that a grain call did, including nested calls, in steps.</summary>
     internal const string Steps = "pbft.steps";
 
     /// <summary>The attribute for the outcome of a span or measurement, such as "accepted" or "cancelled".</summary>

@@ -3,8 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>The three phases of PBFT: pre-prepare, prepare and commit (OSDI 1999, section 4.2).</summary>
 /// <remarks>
 /// <para>This component owns the view and the message log, and casts all votes. <see cref="ViewChanger"/> moves it from
-/// view to view. A slot is the log's entry for one sequence number. The window is the range of sequence numbers above
-/// the last stable checkpoint in which the replica votes.</para>
+/// view to view.</para>
 /// <para>Safety rests on two facts. First, any two quorums share a correct replica, and a correct replica accepts one
 /// proposal for each slot and view. So at most one batch is prepared in a slot and view. Second, a batch commits only
 /// after a quorum has sent COMMIT. Every later view change hears from a correct member of that quorum, and so proposes
@@ -58,8 +57,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
     /// <summary>
-    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader. The
-    /// leader is the state machine that makes the batches while this replica is the primary.
+    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.
     /// </summary>
     /// <remarks>
     /// A proposal that cannot be accepted now is buffered without a vote. The other replicas may still commit its

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A replica's log above its last stable checkpoint, with one entry (<see cref="Slot"/>) for each sequence number. The
-/// replica votes on the first <c>window</c> numbers. For as many numbers again, the log only buffers the messages of
-/// faster peers.
+/// A replica's log above its last stable checkpoint, with one <see cref="Slot"/> for each sequence number. The replica
+/// votes on the first <c>window</c> numbers, the <em>log window</em>. For as many numbers again, the log only buffers
+/// the messages of faster peers.
 /// </summary>
 internal sealed class MessageLog(ClusterSize cluster, int window)
 {
@@ -12,7 +12,9 @@ internal sealed class MessageLog(ClusterSize cluster, int window)
     /// <summary>All slots, in no order. Unused slots are empty or null.</summary>
     public ReadOnlySpan<Slot?> AllSlots => _ring;
 
-    /// <summary>The sequence number of the last stable checkpoint (the paper's h).</summary>
+    /// <summary>
+    /// The <em>low watermark</em>: the sequence number of the last stable checkpoint (the paper's h).
+    /// </summary>
     public SequenceNumber LowWatermark { get; private set; }
 
     /// <summary>

@@ -159,8 +159,8 @@ internal sealed class Slot(ClusterSize cluster)
     }
 
     /// <summary>
-    /// Returns true if the pre-prepared set contains <paramref name="digest"/>. The journal (write-ahead log) then has
-    /// the batch, because every accepted proposal is written there.
+    /// Returns true if the pre-prepared set contains <paramref name="digest"/>. The journal then has the batch, because
+    /// every accepted proposal is written there.
     /// </summary>
     public bool HasAccepted(Digest digest)
     {

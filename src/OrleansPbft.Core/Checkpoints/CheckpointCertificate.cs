@@ -8,7 +8,10 @@ namespace OrleansPbft.Core;
 /// </param>
 internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Digest);
 
-/// <summary>Proves to anybody that a checkpoint is stable: the signed CHECKPOINTs of a quorum for one state.</summary>
+/// <summary>
+/// The signed CHECKPOINTs of a quorum for one state. A checkpoint with such a certificate is <em>stable</em>, and
+/// anybody can verify that.
+/// </summary>
 /// <remarks>
 /// At least f + 1 of the signers are correct. Each of them has that state, or knows of a later certificate.
 /// </remarks>
@@ -19,8 +22,8 @@ internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Chec
     public static CheckpointCertificate Genesis { get; } = new(default, []);
 
     /// <summary>
-    /// Returns the certificate of the checkpoint at which an epoch (a period with one cluster configuration) starts. It
-    /// needs no signatures, because every replica of the epoch is started with this checkpoint.
+    /// Returns the certificate of the checkpoint at which an epoch starts. It needs no signatures, because every
+    /// replica of the epoch is started with this checkpoint.
     /// </summary>
     public static CheckpointCertificate OfStart(CheckpointId start) => start == default ? Genesis : new(start, []);
 

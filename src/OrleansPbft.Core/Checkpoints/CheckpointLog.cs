@@ -5,8 +5,8 @@ namespace OrleansPbft.Core;
 /// <see cref="ProtocolOptions.LogWindow"/> sequence numbers, which is the span of the message log.
 /// </summary>
 /// <remarks>
-/// A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate (a quorum of equal
-/// CHECKPOINTs) is found however far ahead the other replicas are.
+/// A replica's newer CHECKPOINTs replace its older ones. So memory is bounded, and a certificate is found however far
+/// ahead the other replicas are.
 /// </remarks>
 internal sealed class CheckpointLog(ProtocolOptions options)
 {

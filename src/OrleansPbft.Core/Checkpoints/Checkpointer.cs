@@ -4,10 +4,10 @@ namespace OrleansPbft.Core;
 /// Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).
 /// </summary>
 /// <remarks>
-/// Only a certificate, which is a quorum of equal signed CHECKPOINTs, moves the log window. Moving the window discards
-/// votes and batches. That is safe because f + 1 correct signers have the resulting state, and because our VIEW-CHANGEs
-/// carry the certificate, so no view that uses them starts earlier. If this replica's state is then older than the
-/// window, or differs from the certified state, <see cref="StateTransfer"/> fetches the certified state.
+/// Only a certificate moves the log window. Moving the window discards votes and batches. That is safe because f + 1
+/// correct signers have the resulting state, and because our VIEW-CHANGEs carry the certificate, so no view that uses
+/// them starts earlier. If this replica's state is then older than the window, or differs from the certified state,
+/// <see cref="StateTransfer"/> fetches the certified state.
 /// </remarks>
 internal sealed class Checkpointer(ReplicaContext context, StateStore store) : ReplicaComponent(context)
 {
@@ -49,8 +49,8 @@ internal sealed class Checkpointer(ReplicaContext context, StateStore store) : R
     public IEnumerable<StateSnapshot> KeptStates => _wrongState is null ? _snapshots : _snapshots.Append(_wrongState);
 
     /// <summary>
-    /// True once the journal (write-ahead log) has recorded that a checkpoint's state is safely on disk, or a restart
-    /// has found such a saved state. False again from a state transfer until the fetched state is saved.
+    /// True once the journal has recorded that a checkpoint's state is safely on disk, or a restart has found such a
+    /// saved state. False again from a state transfer until the fetched state is saved.
     /// </summary>
     public bool HasSavedState { get; private set; }
 

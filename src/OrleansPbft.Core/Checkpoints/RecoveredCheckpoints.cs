@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The checkpoints that a restarting replica finds in its journal (write-ahead log).</summary>
+/// <summary>The checkpoints that a restarting replica finds in its journal.</summary>
 /// <param name="Digests">
-/// The trusted state digests, by sequence number: the digest of the checkpoint from which the current configuration
-/// started, and those of all certificates in the journal.
+/// The trusted state digests, by sequence number: the digest of the checkpoint from which the current epoch started,
+/// and those of all certificates in the journal.
 /// </param>
 /// <param name="Saved">
 /// The newest state that the journal records as saved. The state's data is stored outside of the journal. Null if the

@@ -3,9 +3,8 @@ using System.Buffers.Binary;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Encodes the agreed time, which is the clock that all replicas derive from the batches' timestamps. A reply that
-/// refuses a client's session contains this time, so that the client can correct for its own clock. The format is
-/// microseconds since 1970 (i64, little-endian).
+/// Encodes the agreed time. A reply that refuses a client's session contains this time, so that the client can correct
+/// for its own clock. The format is microseconds since 1970 (i64, little-endian).
 /// </summary>
 internal static class AgreedTimeEncoding
 {

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The actions that a <see cref="ClientSession"/> can ask of its host, the code that runs the session and does its I/O.
-/// </summary>
+/// <summary>The actions that a <see cref="ClientSession"/> can ask of its host.</summary>
 internal enum ClientEffectKind : byte
 {
     None = 0,

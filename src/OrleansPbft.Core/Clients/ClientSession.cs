@@ -1,13 +1,13 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The client's side of a session, which is a numbered series of requests with an expiry. This state machine numbers
-/// the requests, retransmits them, and accepts an answer that f + 1 replicas give.
+/// The client's side of a <see cref="Session"/>. This state machine numbers the requests, retransmits them, and accepts
+/// an answer that f + 1 replicas give.
 /// </summary>
 /// <remarks>
-/// The client library, the client grain and the simulator each run this class, and are called its host. The session
-/// neither signs nor sends: the host keeps the signed bytes of each request in flight. The class is deterministic,
-/// synchronous and not thread-safe.
+/// The client library, the client grain and the simulator each host this class. The session neither signs nor sends:
+/// the host keeps the signed bytes of each request in flight. The class is deterministic, synchronous and not
+/// thread-safe.
 /// </remarks>
 internal sealed class ClientSession
 {
@@ -48,8 +48,8 @@ internal sealed class ClientSession
     public int InFlight => _inFlight.Count;
 
     /// <summary>
-    /// True if the next request number fits into the session's window, the limited range of request numbers that the
-    /// replicas accept. The replicas move that window only when they execute a request.
+    /// True if the next request number fits into the session's window. The replicas move that window only when they
+    /// execute a request.
     /// </summary>
     /// <remarks>
     /// An abandoned request may never be executed, so it does not free its number. Otherwise the numbers would run past
@@ -206,9 +206,8 @@ internal sealed class ClientSession
     }
 
     /// <summary>
-    /// Switches to the replicas of a later epoch (a new cluster configuration), and sends them all requests in flight.
-    /// The replies so far are discarded: each epoch may have f faulty replicas, so f + 1 replies from two epochs could
-    /// all be false.
+    /// Switches to the replicas of a later epoch, and sends them all requests in flight. The replies so far are
+    /// discarded: each epoch may have f faulty replicas, so f + 1 replies from two epochs could all be false.
     /// </summary>
     public void OnEpoch(Instant now, ClusterSize cluster, ICollection<ClientEffect> effects)
     {

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>What a client must do next about a read.</summary>
-internal enum ReadStep
+internal enum ReadAction
 {
     /// <summary>Wait for answers, and until <see cref="QuorumRead.Due"/>.</summary>
     Wait = 0,
@@ -112,10 +112,10 @@ internal sealed class QuorumRead(
         results.Any(static result => result.Status == ExecutionStatus.Rejected);
 
     /// <summary>Takes an authenticated answer.</summary>
-    public ReadStep OnReply(Instant now, ReadReply reply)
+    public ReadAction OnReply(Instant now, ReadReply reply)
     {
         if (_isOver || reply.Client != client || reply.Number != number || !_cluster.Contains(reply.Sender))
-            return ReadStep.Wait;
+            return ReadAction.Wait;
 
         if (reply.Status == ReadStatus.Busy)
         {
@@ -142,14 +142,14 @@ internal sealed class QuorumRead(
     }
 
     /// <summary>Handles the time-out, and resends the read when that is due.</summary>
-    public ReadStep Tick(Instant now)
+    public ReadAction Tick(Instant now)
     {
         if (_isOver)
-            return ReadStep.Wait;
+            return ReadAction.Wait;
         if (now < _giveUpAt)
-            return now < _resendAt ? ReadStep.Wait : Resend(now);
+            return now < _resendAt ? ReadAction.Wait : Resend(now);
         GiveUpExecutors(now);
-        return End(ReadStep.Order);
+        return End(ReadAction.Order);
     }
 
     private void Record(ReadReply reply)
@@ -224,25 +224,25 @@ internal sealed class QuorumRead(
         return new(views[^_cluster.WeakQuorum]);
     }
 
-    private ReadStep Accept(AcceptedRead acceptable)
+    private ReadAction Accept(AcceptedRead acceptable)
     {
         Accepted = acceptable;
         if (IsPartial)
             _rotation!.OnSufficed();
-        return End(ReadStep.Accept);
+        return End(ReadAction.Accept);
     }
 
     /// <summary>
     /// Decides when to ask again: at once if all replicas have answered, a little later if some still may. The read is
     /// repeated only once.
     /// </summary>
-    private ReadStep ScheduleResend(Instant now)
+    private ReadAction ScheduleResend(Instant now)
     {
         var haveAllReplied = new ReplicaSet(_answeredThisRound.Bits | _refusedThisRound.Bits) == _cluster.All;
         if (_answeredThisRound.Count < _cluster.Quorum && !haveAllReplied && !IsRefused)
-            return ReadStep.Wait;
+            return ReadAction.Wait;
         if (_wasResent)
-            return End(ReadStep.Order);
+            return End(ReadAction.Order);
 
         var pause =
             IsRefused ? _retryAfter
@@ -250,7 +250,7 @@ internal sealed class QuorumRead(
             : IsPartial ? TimeSpans.Max(2 * _pause, now.Since(_began)) // an executor gets as long again
             : _pause;
         _resendAt = Instant.Min(_resendAt, now.Plus(pause));
-        return now >= _resendAt ? Resend(now) : ReadStep.Wait;
+        return now >= _resendAt ? Resend(now) : ReadAction.Wait;
     }
 
     private bool IsRefused => _refusedThisRound.Count > _cluster.Replicas - _cluster.Quorum;
@@ -262,7 +262,7 @@ internal sealed class QuorumRead(
         _wasSentToAll = true;
     }
 
-    private ReadStep Resend(Instant now)
+    private ReadAction Resend(Instant now)
     {
         Invariant.Require(!_wasResent, "a read is resent at most once");
         _wasResent = !IsPartial;
@@ -271,10 +271,10 @@ internal sealed class QuorumRead(
         _answeredThisRound = ReplicaSet.Empty;
         _refusedThisRound = ReplicaSet.Empty;
         _retryAfter = TimeSpan.MaxValue;
-        return ReadStep.Resend;
+        return ReadAction.Resend;
     }
 
-    private ReadStep End(ReadStep step)
+    private ReadAction End(ReadAction step)
     {
         Invariant.Require(!_isOver, "a read has one outcome");
         _isOver = true;

@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Chooses the ids of a client's sessions. An id contains the session's expiry in the cluster's agreed time, the clock
-/// that all replicas derive from the batches' timestamps. If the client's clock is wrong, the replicas refuse the
-/// session and report the agreed time, and this class corrects later ids.
+/// Chooses the ids of a client's sessions. An id contains the session's expiry in agreed time. If the client's clock is
+/// wrong, the replicas refuse the session and report the agreed time, and this class corrects later ids.
 /// </summary>
 /// <param name="maxLifetime">The cluster's <see cref="ProtocolOptions.MaxSessionLifetime"/>.</param>
 internal sealed class SessionIdSource(TimeSpan maxLifetime)

@@ -3,8 +3,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Verifies an envelope (an encoded message with its signature) that is nested in another message. Returns true if the
-/// envelope is authentic.
+/// Verifies an envelope that is nested in another message. Returns true if the envelope is authentic.
 /// </summary>
 internal delegate bool FrameVerifier(in EnvelopeFrame frame);
 
@@ -19,9 +18,8 @@ internal static class CertificateEncoding
     private const int ViewChangeFixedBytes = sizeof(long) + (2 * sizeof(uint));
     private const int NewViewFixedBytes = sizeof(long) + CheckpointBytes + (2 * sizeof(uint));
 
-    // Written in place of the number of signers for the first checkpoint of an epoch (a period with one cluster
-    // configuration). All replicas start from that checkpoint, so it has no signatures. The checkpoint's sequence
-    // number and digest follow.
+    // Written in place of the number of signers for the first checkpoint of an epoch. All replicas start from that
+    // checkpoint, so it has no signatures. The checkpoint's sequence number and digest follow.
     private const uint StartMarker = int.MaxValue;
 
     public static int BytesOf(CheckpointCertificate certificate) =>

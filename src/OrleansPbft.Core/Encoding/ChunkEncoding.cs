@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Encodes and decodes the two messages of a state transfer: FETCH-CHUNKS asks for parts (chunks) of a checkpoint's
-/// state, and CHUNKS delivers them (docs/reference/wire-format.md).
+/// Encodes and decodes the two messages of a state transfer: FETCH-CHUNKS asks for chunks, and CHUNKS delivers them
+/// (docs/reference/wire-format.md).
 /// </summary>
 internal static class ChunkEncoding
 {

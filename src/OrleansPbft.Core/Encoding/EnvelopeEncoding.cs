@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The fixed sizes of an envelope, and how its signed part begins (docs/reference/wire-format.md). An envelope is a
-/// message as bytes: a header, a body, and a tag, which holds the signature or MAC.
+/// The fixed sizes of an envelope, and how its signed part begins (docs/reference/wire-format.md). An <em>envelope</em>
+/// is a message as bytes: a header, a body, and a tag, which holds the signature or MAC. In some kinds a batch follows
+/// the tag. The body of a PACK holds several messages.
 /// </summary>
 internal static class EnvelopeEncoding
 {
@@ -34,8 +35,7 @@ internal static class EnvelopeEncoding
     public const int MacBytes = 16;
 
     /// <summary>
-    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC. A generation is
-    /// the number of a session key, the short-lived Diffie-Hellman key from which MAC keys are derived.
+    /// Bytes of a MAC's tag with its type: the sender's generation ‖ the receiver's generation ‖ MAC.
     /// </summary>
     public const int MacTagBytes = sizeof(byte) + (2 * sizeof(long)) + MacBytes;
 
@@ -45,10 +45,7 @@ internal static class EnvelopeEncoding
     /// </summary>
     public const int SessionKeyBodyBytes = sizeof(long) + KeyBytes + ClientId.Bytes + sizeof(byte);
 
-    /// <summary>
-    /// Bytes of a PACK body before its first message: the number of messages. A PACK carries several messages for one
-    /// receiver under one MAC.
-    /// </summary>
+    /// <summary>Bytes of a PACK body before its first message: the number of messages.</summary>
     public const int PackHeaderBytes = sizeof(ushort);
 
     /// <summary>Bytes that a message in a PACK takes in addition to its body: kind ‖ length.</summary>
@@ -139,8 +136,7 @@ internal static class EnvelopeEncoding
             : null;
 
     /// <summary>
-    /// Returns true if the envelope's header has the id of this epoch (a period with one cluster configuration). The
-    /// envelope need not be authenticated yet.
+    /// Returns true if the envelope's header has the id of this epoch. The envelope need not be authenticated yet.
     /// </summary>
     public static bool IsOf(ReadOnlySpan<byte> envelope, ClusterId epoch) =>
         envelope.Length >= 2 + ClusterId.Bytes

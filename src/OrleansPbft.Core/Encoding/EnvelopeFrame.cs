@@ -1,8 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet. An
-/// envelope is a message as bytes: a header, a body, a tag with the signature or MAC, and for some kinds a batch.
+/// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.
 /// </summary>
 internal readonly struct EnvelopeFrame
 {
@@ -52,10 +51,7 @@ internal readonly struct EnvelopeFrame
     /// <summary>The hashes from the leaf to the root, 32 bytes each. Empty without a batch signature.</summary>
     public ReadOnlyMemory<byte> Path { get; private init; }
 
-    /// <summary>
-    /// Identifies the sender's session key, the short-lived Diffie-Hellman key from which the MAC keys were derived.
-    /// Each new session key has a higher generation. Meaningless without a MAC.
-    /// </summary>
+    /// <summary>The generation of the sender's session key. Meaningless without a MAC.</summary>
     public long SenderGeneration { get; private init; }
 
     /// <summary>The generation of the receiver's session key that the MAC uses. Meaningless in any other tag.</summary>
@@ -74,10 +70,7 @@ internal readonly struct EnvelopeFrame
     public static bool HasPayload(MessageKind kind) =>
         kind is MessageKind.PrePrepare or MessageKind.Batch or MessageKind.Draft or MessageKind.Outcomes;
 
-    /// <summary>
-    /// Returns a frame for one message inside a PACK, an envelope that carries several messages. The PACK's tag
-    /// authenticates all its messages.
-    /// </summary>
+    /// <summary>Returns a frame for one message inside a PACK. The PACK's tag authenticates all its messages.</summary>
     public EnvelopeFrame InPack(MessageKind kind, ReadOnlyMemory<byte> body) => this with { Kind = kind, Body = body };
 
     /// <summary>Splits an envelope into its parts, and checks every length against its limit first.</summary>

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One envelope (an encoded, authenticated message) on a link, the connection between a client and a silo: length (u32)
-/// ‖ replica (u8) ‖ envelope (docs/reference/wire-format.md).
+/// One envelope on a <em>client link</em>, which is the connection between a client and a silo: length (u32) ‖ replica
+/// (u8) ‖ envelope (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the
@@ -20,9 +20,7 @@ internal static class LinkFrame
     /// <summary>The HTTP path of a silo's WebSocket endpoint for clients.</summary>
     public const string ClientPath = "/pbft/v1/client";
 
-    /// <summary>
-    /// The reason with which a silo closes client connections when the cluster changes to a new configuration (epoch).
-    /// </summary>
+    /// <summary>The reason with which a silo closes client connections when the epoch changes.</summary>
     public const string EpochEnded = "EpochEnded";
 
     /// <summary>Bytes of a frame with an envelope of <paramref name="envelopeBytes"/> bytes.</summary>

@@ -3,14 +3,13 @@ using System.Buffers;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An unsigned notice on the connection between a client and a silo. It says either that a client is not on the list of
-/// clients that may use the cluster (the access list), or that the next message belongs to a distributed trace
-/// (docs/reference/wire-format.md).
+/// An unsigned notice on a client link. It says either that a client is not on the access list, or that the next
+/// message belongs to a distributed trace (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
-/// A <see cref="LinkFrame"/> normally holds a replica's index and an envelope (an authenticated message). In a frame
-/// with the reserved index <see cref="Replica"/>, a notice takes the place of the envelope. A notice proves nothing,
-/// because the other end may lie.
+/// A <see cref="LinkFrame"/> normally holds a replica's index and an envelope. In a frame with the reserved index
+/// <see cref="Replica"/>, a notice takes the place of the envelope. A notice proves nothing, because the other end may
+/// lie.
 /// </remarks>
 internal static class LinkNotice
 {

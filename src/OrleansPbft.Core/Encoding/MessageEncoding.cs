@@ -8,8 +8,8 @@ namespace OrleansPbft.Core;
 /// copies nothing.
 /// </summary>
 /// <remarks>
-/// A body travels in an envelope, whose header names the sender, and whose tag (a signature or MAC) proves that name. A
-/// body never repeats the sender, so it cannot claim a different identity.
+/// The envelope's header names the sender, and its tag proves that name. A body never repeats the sender, so it cannot
+/// claim a different identity.
 /// </remarks>
 internal static class MessageEncoding
 {

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Queues envelopes (encoded protocol messages) for one connection, up to a number of bytes. It writes many of them,
-/// each as a <see cref="LinkFrame"/>, into one transport message. Not thread-safe.
+/// Queues envelopes for one connection, up to a number of bytes. It writes many of them, each as a
+/// <see cref="LinkFrame"/>, into one transport message. Not thread-safe.
 /// </summary>
 /// <param name="maxBytes">The most bytes that may wait, headers included.</param>
 internal sealed class OutgoingFrames(int maxBytes)

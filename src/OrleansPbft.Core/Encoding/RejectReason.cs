@@ -1,9 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Why a received envelope (an encoded message with its signature or MAC) was dropped before the protocol saw it.
-/// Rejections are counted by reason.
-/// </summary>
+/// <summary>Why a received envelope was dropped before the protocol saw it. Rejections are counted by reason.</summary>
 internal enum RejectReason : byte
 {
     /// <summary>Not rejected.</summary>
@@ -30,7 +27,7 @@ internal enum RejectReason : byte
     /// <summary>A field has an impossible value, or the encoding is not the canonical one.</summary>
     Malformed,
 
-    /// <summary>The envelope names another cluster, or another configuration (epoch) of this cluster.</summary>
+    /// <summary>The envelope names another cluster, or another epoch of this cluster.</summary>
     WrongCluster,
 
     /// <summary>A replica sent what only clients send, or a client what only replicas send.</summary>
@@ -69,8 +66,8 @@ internal enum RejectReason : byte
     ClientNotAllowed,
 
     /// <summary>
-    /// The MAC's key was derived from a session key (a short-lived Diffie-Hellman key) that the receiver does not have.
-    /// Both sides then tell each other their keys.
+    /// The MAC's key was derived from a session key that the receiver does not have. Both sides then tell each other
+    /// their keys.
     /// </summary>
     UnknownSessionKey,
 

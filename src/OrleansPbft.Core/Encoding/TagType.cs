@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How an envelope (an encoded message) is authenticated. The number is a byte on the wire.</summary>
+/// <summary>How an envelope is authenticated. The number is a byte on the wire.</summary>
 internal enum TagType : byte
 {
     /// <summary>The envelope is not authenticated. It is never accepted from the network.</summary>
@@ -23,7 +23,7 @@ internal enum TagType : byte
 
     /// <summary>
     /// By the client's signature and, beside it, a MAC for each replica, which is faster to verify. Only for REQUEST
-    /// and READ (a read-only request that is not ordered).
+    /// and READ.
     /// </summary>
     SignatureAndMacs = 4,
 }

@@ -81,8 +81,8 @@ internal sealed class WireLimits
     public int MinCertificateSigners { get; init; }
 
     /// <summary>
-    /// The checkpoint from which the current cluster configuration started. All replicas know it, so it is the only
-    /// checkpoint that needs no signatures. Null for the journal's reader, which accepts any unsigned checkpoint.
+    /// The checkpoint from which the current epoch started. All replicas know it, so it is the only checkpoint that
+    /// needs no signatures. Null for the journal's reader, which accepts any unsigned checkpoint.
     /// </summary>
     public CheckpointId? Start { get; init; }
 

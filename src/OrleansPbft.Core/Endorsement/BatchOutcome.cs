@@ -3,10 +3,7 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The results and writes (outcomes) of a batch's grain calls, which replicas have computed before ordering, and the
-/// replicas' signed digests (endorsements) that prove those outcomes (ADR 0063).
-/// </summary>
+/// <summary>The outcomes of a batch's grain calls, and the endorsements that prove them (ADR 0063).</summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
 /// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the calls were tried.</param>
 /// <param name="Outcomes">The encoded <see cref="CallOutcome"/> of the batch's first calls; empty for a skipped call.</param>

@@ -12,7 +12,10 @@ internal readonly record struct RowWrite(
     bool IsNew
 );
 
-/// <summary>The outcome of a call: everything that a replica needs to execute the call without running its code.</summary>
+/// <summary>
+/// The <em>outcome</em> of a grain call: its result and the rows that it has written. That is everything that a replica
+/// needs to execute the call without running its code.
+/// </summary>
 /// <remarks>
 /// <para>Encoded with <see cref="Varint"/>: status ‖ result ‖ table's header ‖ notes ‖ row*. A row is: how many bytes
 /// its key shares with the previous key, doubled, plus 1 for a new row ‖ the rest of the key ‖ version ‖ delta. The keys

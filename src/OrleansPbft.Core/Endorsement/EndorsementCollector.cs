@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Runs at the primary. Collects the replicas' signed digests (endorsements) of what they have computed for the next
-/// batch (the draft). Once there is a <see cref="Verdict"/>, adds the outcomes and their proof to the draft (ADR 0063).
+/// Runs at the primary. Collects the replicas' endorsements of the current draft. Once there is a
+/// <see cref="Verdict"/>, adds the outcomes and their proof to the draft (ADR 0063).
 /// </summary>
 internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServices services)
     : ReplicaComponent(context)

@@ -4,12 +4,12 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Runs the grain calls of the primary's next batch (its <em>draft</em>) on a snapshot of the state, and sends the primary
-/// signed digests of their results and writes (an <em>endorsement</em>). The primary does so too (ADR 0063).
+/// Runs the <see cref="Trial"/> of each draft, and sends the primary an <see cref="Endorsement"/>. The primary runs an
+/// endorser too (ADR 0063).
 /// </summary>
 /// <remarks>
-/// Such a <em>trial</em> changes no state, and an endorsement only says what a correct replica may compute. So nothing
-/// is journaled, and a replica that endorses another outcome after a restart does no harm.
+/// A trial changes no state, and an endorsement only says what a correct replica may compute. So nothing is journaled,
+/// and a replica that endorses another outcome after a restart does no harm.
 /// </remarks>
 internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs)
     : ReplicaComponent(context)

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Runs the calls of a <see cref="Core.Draft"/> on a snapshot, and computes the outcome of each (ADR 0063).</summary>
+/// <summary>
+/// Runs the calls of a <see cref="Core.Draft"/> on a snapshot before they are ordered, and computes the
+/// <see cref="CallOutcome"/> of each (ADR 0063).
+/// </summary>
 /// <remarks>
 /// <para><b>No call is undone because of its neighbours.</b> Only <see cref="MayBegin"/> knows what earlier calls have
 /// used. A call that begins has its full limits, and its outcome counts whatever later calls do.</para>

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Says how many calls of a draft are accepted, and whether the next call fails. A draft is a batch that the
-/// replicas have tried before ordering, and an endorsement has one replica's signed digests of the outcomes.
-/// </summary>
+/// <summary>Says how many calls of a draft are accepted, and whether the next call fails.</summary>
 /// <remarks>
 /// <para>An outcome is accepted with f + 1 equal endorsements. One of the signers is correct, so a correct replica has
 /// computed the outcome from the agreed state.</para>

@@ -1,13 +1,13 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Rebuilds the state after a restart. It executes the committed batches in the journal (write-ahead log) again, from
-/// the newest saved state up to the last stable checkpoint.
+/// Rebuilds the state after a restart. It executes the committed batches in the journal again, from the newest saved
+/// state up to the last stable checkpoint.
 /// </summary>
 /// <remarks>
 /// The replay compares its state with each certified digest in the journal, so a wrong result is noticed. If a batch is
 /// missing, the replica had stopped during a state transfer. The replay then ends early, and the replica fetches the
-/// state from its peers. The same happens if a row (a key-value entry of the stored state) is damaged.
+/// state from its peers. The same happens if a row is damaged.
 /// </remarks>
 internal sealed class CommittedReplay
 {
@@ -113,7 +113,7 @@ internal sealed class CommittedReplay
         _discarded.Clear();
         if (!isExecuted)
             return;
-        // A batch that ends the current configuration (epoch) makes LastExecuted jump to the next checkpoint.
+        // A batch that ends the epoch makes LastExecuted jump to the next checkpoint.
         sequence = _state.LastExecuted;
         if (!_checkpoints.Digests.TryGetValue(sequence, out var certified))
             return;

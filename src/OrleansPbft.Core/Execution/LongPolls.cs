@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Holds the reads that are answered only when the state changes (long polls). Their number is limited. Losing a long
-/// poll only costs time, because its client asks again.
+/// Holds the waiting <see cref="LongPoll"/>s. Their number is limited. Losing a long poll only costs time, because its
+/// client asks again.
 /// </summary>
 internal sealed class LongPolls(int capacity)
 {
@@ -12,8 +12,8 @@ internal sealed class LongPolls(int capacity)
     private readonly Dictionary<ClientId, int> _counts = [];
 
     /// <summary>
-    /// Keeps a read until one of its topics changes. A topic is a service's name for a part of its state. Returns false
-    /// if there is no room. One client may use at most half of the capacity.
+    /// Keeps a read until one of its topics changes. Returns false if there is no room. One client may use at most half
+    /// of the capacity.
     /// </summary>
     public bool TryAdd(Read read, string[] topics, ReadOnlyMemory<byte> results, Instant now)
     {
@@ -60,6 +60,8 @@ internal sealed class LongPolls(int capacity)
     }
 }
 
-/// <summary>A waiting read, which is answered with <paramref name="Results"/> when one of its topics changes.</summary>
+/// <summary>
+/// A read that waits for a change. It is answered with <paramref name="Results"/> when one of its topics changes.
+/// </summary>
 /// <param name="Read">The read's client and number. Its operation is dropped to save memory.</param>
 internal sealed record LongPoll(Read Read, string[] Topics, ReadOnlyMemory<byte> Results, Instant Expiry);

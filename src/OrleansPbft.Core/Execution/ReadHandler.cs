@@ -29,7 +29,7 @@ internal sealed class ReadHandler(
 
     /// <summary>
     /// False while the state differs from the certified state, is unusable after a storage error, or is not durable.
-    /// Also false once the epoch has ended, which means that a new cluster configuration takes over.
+    /// Also false once the epoch has ended.
     /// </summary>
     /// <remarks>
     /// The next epoch may already have changed the state. It begins only after a quorum has executed this epoch's last
@@ -73,9 +73,8 @@ internal sealed class ReadHandler(
     }
 
     /// <summary>
-    /// Answers the long polls (reads that wait for a change) whose part of the state has changed, and resumes the reads
-    /// whose awaited batch is executed. Thousands of reads may be due at once, so they go through the scheduler's queue
-    /// for their client.
+    /// Answers the long polls whose part of the state has changed, and resumes the reads whose awaited batch is
+    /// executed. Thousands of reads may be due at once, so they go through the scheduler's queue for their client.
     /// </summary>
     public override void Poll()
     {

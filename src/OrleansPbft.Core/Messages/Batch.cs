@@ -37,8 +37,8 @@ internal sealed class Batch
     public Digest Digest { get; }
 
     /// <summary>
-    /// The results and writes of the batch's grain calls, with the signatures that prove them. Null before the replicas
-    /// have tried the calls, and in a batch without such calls.
+    /// The outcomes of the batch's grain calls, with the endorsements that prove them. Null before the replicas have
+    /// tried the calls, and in a batch without such calls.
     /// </summary>
     public BatchOutcome? Outcome { get; }
 

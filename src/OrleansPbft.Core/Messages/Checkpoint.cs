@@ -6,8 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <param name="Sequence">The last executed sequence number, a multiple of the checkpoint interval.</param>
 /// <param name="Digest">
-/// The digest of everything that is replicated: the services' data, the clients' sessions (which record the executed
-/// requests), and the configuration.
+/// The digest of everything that is replicated: the services' data, the clients' sessions, and the configuration.
 /// </param>
 internal sealed record Checkpoint(SequenceNumber Sequence, Digest Digest, ReplicaId Sender) : IPeerMessage
 {

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The parts of a state that are fetched and verified one by one. The numbers are on the wire.</summary>
+/// <summary>The kinds of <see cref="Chunk"/>. The numbers are on the wire.</summary>
 internal enum ChunkKind : byte
 {
     /// <summary>
@@ -11,25 +11,19 @@ internal enum ChunkKind : byte
     /// </summary>
     Header = 0,
 
-    /// <summary>
-    /// The <see cref="ChangeSet"/> of the checkpoint with this sequence number: the rows (key-value entries) that
-    /// differ from the previous checkpoint.
-    /// </summary>
+    /// <summary>The <see cref="ChangeSet"/> of the checkpoint with this sequence number.</summary>
     Changes = 1,
 
-    /// <summary>
-    /// The index. The state's rows are divided into ranges of adjacent keys, and the index lists these ranges with
-    /// their digests. <see cref="ChunkId.Number"/> is always 0.
-    /// </summary>
+    /// <summary>The range index. <see cref="ChunkId.Number"/> is always 0.</summary>
     Index = 2,
 
     /// <summary>
-    /// The rows of the <see cref="StateRange"/> at position <see cref="ChunkId.Number"/> of the index.
+    /// The rows of the <see cref="StateRange"/> at position <see cref="ChunkId.Number"/> of the range index.
     /// </summary>
     Range = 3,
 }
 
-/// <summary>Names a part of a state. Encoded: kind (u8) ‖ number (i64).</summary>
+/// <summary>Names a <see cref="Chunk"/>. Encoded: kind (u8) ‖ number (i64).</summary>
 internal readonly record struct ChunkId(ChunkKind Kind, long Number)
 {
     public const int EncodedBytes = sizeof(byte) + sizeof(long);
@@ -65,8 +59,9 @@ internal readonly record struct ChunkId(ChunkKind Kind, long Number)
 }
 
 /// <summary>
-/// A part of a state, or a slice of that part. The receiver verifies the complete part against a certified digest, so
-/// the sender need not be trusted.
+/// A separately verifiable part of a checkpoint's state, or a slice of that part. The parts are the header, the change
+/// set, the range index, and each range. The receiver verifies the complete part against a certified digest, so the
+/// sender need not be trusted.
 /// </summary>
 /// <param name="Offset">Where in that part the bytes begin.</param>
 internal readonly record struct Chunk(ChunkId Id, ReadOnlyMemory<byte> Bytes, int Offset = 0);

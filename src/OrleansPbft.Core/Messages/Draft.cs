@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨DRAFT, v, n, d⟩ with its batch: the primary asks replicas to run the batch's grain calls on a copy of their
-/// state, before it proposes the batch for slot n (ADR 0063).
+/// ⟨DRAFT, v, n, d⟩ with its batch. A <em>draft</em> is a batch whose grain calls the primary asks replicas to run,
+/// before it proposes the batch for slot n (ADR 0063).
 /// </summary>
 /// <remarks>A draft is no vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>
 internal sealed record Draft(View View, SequenceNumber Sequence, Batch Batch, ReplicaId Sender) : IPeerMessage

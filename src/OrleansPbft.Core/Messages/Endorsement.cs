@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// ⟨ENDORSEMENT, n, d, b, c*, i⟩: replica i has run the calls of the <see cref="Core.Draft"/> with digest d on the
-/// state after n - 1, and vouches for their results and writes (outcomes). The message is always signed.
+/// state after n - 1, and vouches for their outcomes. The message is always signed.
 /// </summary>
 /// <remarks>The message names no view, because the state after n - 1 is the same in all views.</remarks>
 /// <param name="Base">b: the <see cref="ReplicatedState.OutcomeChain"/> of that state.</param>

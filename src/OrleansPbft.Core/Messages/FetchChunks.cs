@@ -3,8 +3,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks (parts
-/// that can be verified separately).
+/// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.
 /// </summary>
 /// <param name="Ids">
 /// At most <see cref="MaxIds"/> distinct chunks. A message without ids gets no answer. It only asks the receiver to
@@ -17,9 +16,9 @@ internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<Chunk
     public const int MaxIds = 256;
 
     /// <summary>
-    /// Asks the receiver to keep the changes (<see cref="ChangeSet"/>) and the digests (<see cref="StateHeader"/>) of
-    /// each checkpoint after this sequence number. The sender may need them to update the data that it has from an
-    /// older checkpoint. At most <see cref="Sequence"/>.
+    /// Asks the receiver to keep the <see cref="ChangeSet"/> and the <see cref="StateHeader"/> of each checkpoint after
+    /// this sequence number. The sender may need them to update the data that it has from an older checkpoint. At most
+    /// <see cref="Sequence"/>.
     /// </summary>
     public SequenceNumber Since { get; init; } = Sequence;
 

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// ⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks for the results and writes that the receiver has computed for the batch
-/// with digest d, before that batch was ordered.
+/// ⟨FETCH-OUTCOMES, n, d, i⟩: replica i asks for the outcomes that the receiver has computed for the batch with digest
+/// d, before that batch was ordered.
 /// </summary>
 internal sealed record FetchOutcomes(SequenceNumber Sequence, Digest Draft, ReplicaId Sender) : IPeerMessage
 {

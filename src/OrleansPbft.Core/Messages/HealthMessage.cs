@@ -19,8 +19,7 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
     public bool IsStalled { get; init; }
 
     /// <summary>
-    /// The median time that the sender recently needed to flush its write-ahead log to disk; 0 if there were too few
-    /// flushes.
+    /// The median time that the sender recently needed to flush its journal to disk; 0 if there were too few flushes.
     /// </summary>
     public long FlushMicroseconds { get; init; }
 

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Encodes one of this replica's own messages as an envelope: the message's bytes with a header and a signature.
-/// </summary>
+/// <summary>Encodes one of this replica's own messages as an envelope, with a signature.</summary>
 internal delegate byte[] EnvelopeWriter(IPeerMessage message);
 
 /// <summary>

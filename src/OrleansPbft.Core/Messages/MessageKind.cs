@@ -48,16 +48,13 @@ internal enum MessageKind : byte
     /// <summary>BATCH: the answer to a FETCH-BATCH.</summary>
     Batch = 14,
 
-    /// <summary>FETCH-CHUNKS: a replica asks for parts of the state at a checkpoint.</summary>
+    /// <summary>FETCH-CHUNKS: a replica asks for chunks of the state at a checkpoint.</summary>
     FetchChunks = 15,
 
     /// <summary>CHUNKS: the answer to a FETCH-CHUNKS.</summary>
     Chunks = 16,
 
-    /// <summary>
-    /// SESSION-KEY: the Diffie-Hellman public key of a replica or a client, from which a receiver derives the MAC keys
-    /// that it shares with the sender.
-    /// </summary>
+    /// <summary>SESSION-KEY: a replica or a client announces the public half of its session key.</summary>
     SessionKey = 17,
 
     /// <summary>PACK: several messages of a replica to one receiver, under one MAC.</summary>

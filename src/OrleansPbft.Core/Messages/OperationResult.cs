@@ -50,7 +50,7 @@ public readonly record struct OperationResult(ExecutionStatus Status, ReadOnlyMe
     /// The operation's zero-based index in the ledger, the cluster's tamper-evident log of operations. The index is
     /// needed to ask for a receipt, a signed proof that the ledger contains the operation. Null if the operation was
     /// not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no room for
-    /// it (docs/guides/receipts.md).
+    /// it (see <c>pbft docs receipts</c>).
     /// </summary>
     public long? LedgerIndex { get; init; }
 

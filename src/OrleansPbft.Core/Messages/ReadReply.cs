@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A READ-REPLY message: one replica's answer to a READ, which is a read-only request that is not ordered.
-/// <see cref="QuorumRead"/> explains when a client accepts the answers.
+/// A READ-REPLY message: one replica's answer to a READ. <see cref="QuorumRead"/> explains when a client accepts the
+/// answers.
 /// </summary>
 internal sealed class ReadReply(
     View view,
@@ -42,8 +42,8 @@ internal sealed class ReadReply(
     public ReplicaId Sender { get; } = sender;
 
     /// <summary>
-    /// Identifies the client's short-lived Diffie-Hellman key from which this reply's MAC key is derived, or is 0 if
-    /// the reply must be signed. Not part of the message (<see cref="Read.KeyGeneration"/>).
+    /// Identifies the client's session key from which this reply's MAC key is derived, or is 0 if the reply must be
+    /// signed. Not part of the message (<see cref="Read.KeyGeneration"/>).
     /// </summary>
     public long KeyGeneration { get; init; }
 

@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What became of a request as a whole. Only <see cref="Executed"/> has results. A client numbers its requests within a
-/// <see cref="Session"/>, which has an expiry. The session's window is the range of request numbers that the replicas
-/// currently accept.
+/// What became of a request as a whole. Only <see cref="Executed"/> has results. See <see cref="Session"/> for a
+/// session's expiry and window.
 /// </summary>
 internal enum ReplyStatus : byte
 {
@@ -12,13 +11,13 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session has expired. The request was not executed and never will be, so it can be sent in a new session. The
-    /// results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
+    /// results hold the agreed time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     SessionExpired = 2,
 
     /// <summary>
     /// The session expired so long ago that the replicas may have deleted it, so they cannot tell whether the request
-    /// was executed. The results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
+    /// was executed. The results hold the agreed time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     SessionUnknown = 3,
 
@@ -49,7 +48,7 @@ internal enum ReplyStatus : byte
 
     /// <summary>
     /// The session expires too far in the future. The request was not executed, but could be if somebody replays it
-    /// closer to the expiry. The results hold the cluster's time (<see cref="AgreedTimeEncoding"/>).
+    /// closer to the expiry. The results hold the agreed time (<see cref="AgreedTimeEncoding"/>).
     /// </summary>
     ExpiryTooFar = 9,
 
@@ -103,8 +102,8 @@ internal sealed record Reply(
         MessageEncoding.MinReplyBodyBytes + Results.Length + (IsExecution(Status) ? Digest.Bytes : 0);
 
     /// <summary>
-    /// Identifies the client's short-lived Diffie-Hellman key from which this reply's MAC key is derived, or is 0 if
-    /// the reply must be signed. Not part of the message (<see cref="Request.KeyGeneration"/>).
+    /// Identifies the client's session key from which this reply's MAC key is derived, or is 0 if the reply must be
+    /// signed. Not part of the message (<see cref="Request.KeyGeneration"/>).
     /// </summary>
     public long KeyGeneration { get; init; }
 

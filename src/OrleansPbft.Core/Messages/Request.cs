@@ -3,10 +3,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A REQUEST message, with one or more operations. It belongs to a session, which is a numbered series of one client's
-/// requests.
-/// </summary>
+/// <summary>A REQUEST message, with one or more operations. It belongs to a <see cref="Session"/>.</summary>
 /// <remarks>
 /// Immutable. Peers digest and verify <see cref="Envelope"/>, the bytes that the client signed, never a re-encoding.
 /// </remarks>
@@ -46,9 +43,9 @@ internal sealed class Request(
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;
 
     /// <summary>
-    /// If the request came with a valid MAC for this replica, identifies the client's short-lived Diffie-Hellman key
-    /// from which the MAC key was derived. The reply can then carry a MAC too. Otherwise 0, and the reply must be
-    /// signed. The receiver sets this value, so it may differ between replicas.
+    /// If the request came with a valid MAC for this replica, identifies the client's session key from which the MAC
+    /// key was derived. The reply can then carry a MAC too. Otherwise 0, and the reply must be signed. The receiver
+    /// sets this value, so it may differ between replicas.
     /// </summary>
     public long KeyGeneration { get; init; }
 

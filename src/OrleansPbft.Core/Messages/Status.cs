@@ -15,10 +15,7 @@ internal sealed record Status(
     ReplicaId Sender
 ) : IPeerMessage
 {
-    /// <summary>
-    /// How many views the sender has given up, counted from its current view. Giving up a view is a permanent vote to
-    /// end it. The sender stays in the view until a quorum has given it up.
-    /// </summary>
+    /// <summary>How many views the sender has given up, counted from its current view.</summary>
     public long ViewsGivenUp { get; init; }
 
     /// <summary>The first view that the sender has not given up.</summary>

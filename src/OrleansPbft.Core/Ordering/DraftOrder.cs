@@ -3,8 +3,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Sorts the requests of a draft (a batch that replicas try before ordering), so that a request on which the replicas
-/// disagree delays few other requests.
+/// Sorts the requests of a draft, so that a request on which the replicas disagree delays few other requests.
 /// </summary>
 /// <remarks>All requests after such a request are deferred, because each replica tried them on another state.</remarks>
 internal sealed class DraftOrder

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The kinds of input for a <see cref="Leader"/>, the state machine that makes the primary's batches.
-/// </summary>
+/// <summary>The kinds of input for a <see cref="Leader"/>.</summary>
 internal enum LeaderInputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>

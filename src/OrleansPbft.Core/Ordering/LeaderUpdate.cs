@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A replica's view and progress, as reported to its own <see cref="Leader"/>, the state machine that makes the batches
-/// while the replica is the primary. Each update supersedes the earlier updates. If an update is lost, a request may be
-/// delayed until the replica hands it over again.
+/// A replica's view and progress, as reported to its own <see cref="Leader"/>. Each update supersedes the earlier
+/// updates. If an update is lost, a request may be delayed until the replica hands it over again.
 /// </summary>
 /// <param name="IsPrimary">
 /// True if the leader may propose: this replica is the primary of the view, and the view is active.

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps the replica's own <see cref="Leader"/> informed. The leader is the state machine that makes the batches while
-/// this replica is the primary. It learns here whether it may propose, and what became of its proposals.
+/// Keeps the replica's own <see cref="Leader"/> informed. The leader learns here whether it may propose, and what
+/// became of its proposals.
 /// </summary>
 internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
@@ -47,9 +47,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     /// <remarks>
     /// A leader that has lost its state, or a second leader, proposes at numbers that are taken. Signing such a
     /// proposal would make a correct primary equivocate. The replica exists only once, and after a restart its journal
-    /// says which numbers are taken. So this check alone ensures one proposal for each view and sequence number.
-    /// A draft (a batch whose grain calls the replicas try before it is proposed) is checked likewise, because the
-    /// backups would ignore a second draft for the same number.
+    /// says which numbers are taken. So this check alone ensures one proposal for each view and sequence number. A
+    /// draft is checked likewise, because the backups would ignore a second draft for the same number.
     /// </remarks>
     public bool TryAcceptProposals(ReadOnlySpan<Effect> effects)
     {

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The primary's queue of requests that wait to be ordered. Clients take turns, and so do the sessions (independent
-/// series of requests) of each client. So a client that sends many requests cannot starve the others.
+/// The primary's queue of requests that wait to be ordered. Clients take turns, and so do the sessions of each client.
+/// So a client that sends many requests cannot starve the others.
 /// </summary>
 /// <remarks>
 /// <para>The scheduling is deficit round robin. In each turn a client gets one request into a batch. A request larger
@@ -30,9 +30,9 @@ internal sealed class RequestQueue
     /// </summary>
     public const int BatchCost = 8;
 
-    private readonly Dictionary<ClientId, Lane> _byClient = [];
-    private readonly Queue<Lane> _turns = [];
-    private readonly List<Lane> _idle = [];
+    private readonly Dictionary<ClientId, ClientQueue> _byClient = [];
+    private readonly Queue<ClientQueue> _turns = [];
+    private readonly List<ClientQueue> _idle = [];
 
     public int Count { get; private set; }
 
@@ -71,14 +71,14 @@ internal sealed class RequestQueue
     /// <summary>Holds back a client's requests until a time. Then the client starts again with one request in flight.</summary>
     public void Pause(ClientId client, Instant until)
     {
-        if (_byClient.TryGetValue(client, out var lane))
-            (lane.PausedUntil, lane.MaxInFlight) = (until, 1);
+        if (_byClient.TryGetValue(client, out var queue))
+            (queue.PausedUntil, queue.MaxInFlight) = (until, 1);
     }
 
     public void ResumeAll()
     {
-        foreach (var lane in _byClient.Values)
-            lane.PausedUntil = null;
+        foreach (var queue in _byClient.Values)
+            queue.PausedUntil = null;
     }
 
     /// <summary>
@@ -87,14 +87,14 @@ internal sealed class RequestQueue
     /// </summary>
     public void Add(Request request, Instant now, bool goesFirst = false)
     {
-        var lane = LaneOf(request.Id.Client);
-        lane.Add(new(request, now), goesFirst);
-        CountFollowUp(lane, request);
+        var queue = QueueOf(request.Id.Client);
+        queue.Add(new(request, now), goesFirst);
+        CountFollowUp(queue, request);
         Count++;
-        if (lane.HasTurn)
+        if (queue.HasTurn)
             return;
-        lane.HasTurn = true;
-        _turns.Enqueue(lane);
+        queue.HasTurn = true;
+        _turns.Enqueue(queue);
     }
 
     /// <summary>Finds each client's share, and which requests are ready within it.</summary>
@@ -103,33 +103,33 @@ internal sealed class RequestQueue
     /// </param>
     public void ComputeShares(Instant now, bool areShared)
     {
-        RemoveIdleLanes(now);
+        RemoveIdleQueues(now);
         Share = areShared && _byClient.Count > 1 ? FindShare() : int.MaxValue;
         Ready = 0;
         ReadyBytes = 0;
         ReadySince = Instant.Never;
         PausedUntil = Instant.Never;
-        foreach (var lane in _byClient.Values)
+        foreach (var queue in _byClient.Values)
         {
-            if (lane.PausedUntil <= now)
-                lane.PausedUntil = null;
-            if (lane.IsEmpty)
+            if (queue.PausedUntil <= now)
+                queue.PausedUntil = null;
+            if (queue.IsEmpty)
                 continue;
-            PausedUntil = Instant.Min(PausedUntil, lane.PausedUntil ?? Instant.Never);
-            var ready = (int)Math.Clamp((long)ShareOf(lane) - lane.InFlight, 0, lane.Count);
+            PausedUntil = Instant.Min(PausedUntil, queue.PausedUntil ?? Instant.Never);
+            var ready = (int)Math.Clamp((long)ShareOf(queue) - queue.InFlight, 0, queue.Count);
             if (ready == 0)
             {
-                lane.ThrottledAt = now;
+                queue.ThrottledAt = now;
                 continue;
             }
 
             Ready += ready;
-            ReadyBytes += lane.Bytes * ready / lane.Count;
+            ReadyBytes += queue.Bytes * ready / queue.Count;
             // This client wants more than its share. Its requests join batches that are proposed anyway, and do not
             // count for ReadySince, so their age never causes an extra batch.
-            if (ready < lane.Count)
+            if (ready < queue.Count)
                 continue;
-            var since = Instant.Max(lane.OldestArrival, lane.ThrottledAt);
+            var since = Instant.Max(queue.OldestArrival, queue.ThrottledAt);
             ReadySince = Instant.Min(ReadySince, since);
         }
     }
@@ -140,29 +140,29 @@ internal sealed class RequestQueue
         if (Count == 0)
         {
             // A deficit only matters while other clients wait.
-            foreach (var lane in _turns)
-                (lane.Credit, lane.HasTurn) = (1, false);
+            foreach (var queue in _turns)
+                (queue.Credit, queue.HasTurn) = (1, false);
             _turns.Clear();
             return null;
         }
 
         for (var throttled = 0; throttled < _turns.Count; )
         {
-            var lane = _turns.Peek();
-            var isThrottled = !lane.IsEmpty && lane.InFlight >= ShareOf(lane);
-            if (lane is { Credit: > 0, IsEmpty: false } && !isThrottled)
-                return lane.Peek().Request;
+            var queue = _turns.Peek();
+            var isThrottled = !queue.IsEmpty && queue.InFlight >= ShareOf(queue);
+            if (queue is { Credit: > 0, IsEmpty: false } && !isThrottled)
+                return queue.Peek().Request;
             _turns.Dequeue();
-            if (lane is { Credit: > 0, IsEmpty: true })
+            if (queue is { Credit: > 0, IsEmpty: true })
             {
-                lane.HasTurn = false;
+                queue.HasTurn = false;
                 continue;
             }
 
             throttled = isThrottled ? throttled + 1 : 0;
             if (!isThrottled)
-                lane.Credit += TurnBytes;
-            _turns.Enqueue(lane);
+                queue.Credit += TurnBytes;
+            _turns.Enqueue(queue);
         }
 
         return null;
@@ -172,19 +172,19 @@ internal sealed class RequestQueue
     public Request Take()
     {
         Invariant.Require(Peek() is not null, "a request is taken only within its client's share");
-        var lane = _turns.Peek();
-        var request = lane.Take().Request;
+        var queue = _turns.Peek();
+        var request = queue.Take().Request;
         Count--;
-        lane.Credit -= Math.Max(0, BytesOf(request) - TurnBytes);
+        queue.Credit -= Math.Max(0, BytesOf(request) - TurnBytes);
         _turns.Dequeue();
-        lane.HasTurn = !lane.IsEmpty || lane.Credit <= 0;
-        if (lane.HasTurn)
-            _turns.Enqueue(lane);
+        queue.HasTurn = !queue.IsEmpty || queue.Credit <= 0;
+        if (queue.HasTurn)
+            _turns.Enqueue(queue);
         return request;
     }
 
     /// <summary>Counts a request as in flight that an earlier leader has taken from its own queue.</summary>
-    public void AddInFlight(RequestId id) => LaneOf(id.Client).InFlight++;
+    public void AddInFlight(RequestId id) => QueueOf(id.Client).InFlight++;
 
     /// <summary>
     /// Notes that a taken request was executed. Until <paramref name="until"/>, its client counts in the computation of
@@ -192,13 +192,13 @@ internal sealed class RequestQueue
     /// </summary>
     public void Finish(Request request, Instant until)
     {
-        var lane = _byClient[request.Id.Client]; // a lane is never removed while it has requests in flight
-        Invariant.RequireAbove(lane.InFlight, 0, "only a request in flight is finished");
-        lane.InFlight--;
-        lane.Answered = (lane.Answered.Requests + 1, lane.Answered.Operations + request.Operations.Length);
-        if (lane.MaxInFlight < int.MaxValue)
-            lane.MaxInFlight++;
-        lane.Until = Instant.Max(lane.Until, until);
+        var queue = _byClient[request.Id.Client]; // a queue is never removed while it has requests in flight
+        Invariant.RequireAbove(queue.InFlight, 0, "only a request in flight is finished");
+        queue.InFlight--;
+        queue.Answered = (queue.Answered.Requests + 1, queue.Answered.Operations + request.Operations.Length);
+        if (queue.MaxInFlight < int.MaxValue)
+            queue.MaxInFlight++;
+        queue.Until = Instant.Max(queue.Until, until);
     }
 
     /// <summary>
@@ -223,12 +223,12 @@ internal sealed class RequestQueue
     public void Expect()
     {
         Expected = Ready;
-        foreach (var lane in _byClient.Values)
+        foreach (var queue in _byClient.Values)
         {
-            var followUps = (int)Math.Clamp((long)ShareOf(lane) - lane.Demand, 0, lane.Answered.Requests);
+            var followUps = (int)Math.Clamp((long)ShareOf(queue) - queue.Demand, 0, queue.Answered.Requests);
             Expected += followUps;
-            lane.Awaited = (followUps, lane.Answered.Operations);
-            lane.Answered = default;
+            queue.Awaited = (followUps, queue.Answered.Operations);
+            queue.Answered = default;
         }
     }
 
@@ -239,8 +239,8 @@ internal sealed class RequestQueue
         var ids = requests.ToHashSet();
         foreach (var client in requests.Select(static id => id.Client).Distinct())
         {
-            if (_byClient.TryGetValue(client, out var lane))
-                Count -= lane.Drop(ids, known);
+            if (_byClient.TryGetValue(client, out var queue))
+                Count -= queue.Drop(ids, known);
         }
     }
 
@@ -257,52 +257,52 @@ internal sealed class RequestQueue
     }
 
     /// <summary>A client may combine its callers into fewer requests than before. Once all are back, no more will come.</summary>
-    private void CountFollowUp(Lane lane, Request request)
+    private void CountFollowUp(ClientQueue queue, Request request)
     {
-        if (lane.Awaited.Requests == 0)
+        if (queue.Awaited.Requests == 0)
             return;
-        lane.Awaited = (lane.Awaited.Requests - 1, lane.Awaited.Operations - request.Operations.Length);
-        if (lane.Awaited.Operations > 0)
+        queue.Awaited = (queue.Awaited.Requests - 1, queue.Awaited.Operations - request.Operations.Length);
+        if (queue.Awaited.Operations > 0)
             return;
-        Expected -= lane.Awaited.Requests;
-        lane.Awaited = default;
+        Expected -= queue.Awaited.Requests;
+        queue.Awaited = default;
     }
 
-    private int ShareOf(Lane lane) => lane.PausedUntil is null ? Math.Min(Share, lane.MaxInFlight) : 0;
+    private int ShareOf(ClientQueue queue) => queue.PausedUntil is null ? Math.Min(Share, queue.MaxInFlight) : 0;
 
-    private Lane LaneOf(ClientId client)
+    private ClientQueue QueueOf(ClientId client)
     {
-        if (!_byClient.TryGetValue(client, out var lane))
-            _byClient.Add(client, lane = new(client));
-        return lane;
+        if (!_byClient.TryGetValue(client, out var queue))
+            _byClient.Add(client, queue = new(client));
+        return queue;
     }
 
-    private void RemoveIdleLanes(Instant now)
+    private void RemoveIdleQueues(Instant now)
     {
-        foreach (var lane in _byClient.Values)
+        foreach (var queue in _byClient.Values)
         {
-            if (!lane.HasTurn && lane.InFlight == 0 && lane.Until < now)
-                _idle.Add(lane);
+            if (!queue.HasTurn && queue.InFlight == 0 && queue.Until < now)
+                _idle.Add(queue);
         }
 
-        foreach (var lane in _idle)
-            _byClient.Remove(lane.Client);
+        foreach (var queue in _idle)
+            _byClient.Remove(queue.Client);
         _idle.Clear();
     }
 
     private int FindShare()
     {
         var least = int.MaxValue;
-        foreach (var lane in _byClient.Values)
-            least = Math.Min(least, lane.Demand);
+        foreach (var queue in _byClient.Values)
+            least = Math.Min(least, queue.Demand);
 
         // A histogram: asking[i] is the number of clients whose demand is least + i.
         Span<int> asking = stackalloc int[BatchCost];
         asking.Clear();
-        foreach (var lane in _byClient.Values)
+        foreach (var queue in _byClient.Values)
         {
-            if (lane.Demand - least < BatchCost)
-                asking[lane.Demand - least]++;
+            if (queue.Demand - least < BatchCost)
+                asking[queue.Demand - least]++;
         }
 
         // When the share grows by one, every client that asks for no more than the old share lets one more turn pass.
@@ -332,7 +332,7 @@ internal sealed class RequestQueue
         + (Math.Max(0, request.Operations.Length - 1) * OperationBytes);
 
     /// <summary>The waiting requests of one client, in a queue for each session. The sessions take turns.</summary>
-    private sealed class Lane(ClientId client)
+    private sealed class ClientQueue(ClientId client)
     {
         private readonly RoundRobin<SessionId, Queued> _sessions = new();
         private readonly LinkedList<Queued> _byArrival = new();

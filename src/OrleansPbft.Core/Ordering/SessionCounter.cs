@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Counts the sessions that have recently sent a request. A session is one client's numbered series of requests. Most
-/// sessions send another request once they are answered, so the primary can expect that many requests for its next
-/// batch.
+/// Counts the sessions that have recently sent a request. Most sessions send another request once they are answered, so
+/// the primary can expect that many requests for its next batch.
 /// </summary>
 /// <param name="period">
 /// How long a session counts: at least this long after its last request, and less than twice as long.

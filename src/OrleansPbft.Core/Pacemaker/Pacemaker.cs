@@ -19,10 +19,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     /// </summary>
     private const int SendsPerLease = 4;
 
-    // The primary rotates after a fixed time, its term. These constants are fractions of the term. If the primary
-    // resigns, or f + 1 replicas suspect it, after that fraction, the event is reported as the planned rotation instead
-    // of a failure. The two events are due at 0.8 and 1. The constants are lower because the term may have begun a
-    // little earlier at other replicas.
+    // These constants are fractions of the primary's term. If the primary resigns, or f + 1 replicas suspect it, after
+    // that fraction, the event is reported as the planned rotation instead of a failure. The two events are due at 0.8
+    // and 1. The constants are lower because the term may have begun a little earlier at other replicas.
     private const double PlannedResignation = 0.6;
     private const double PlannedSuspicion = 0.9;
 

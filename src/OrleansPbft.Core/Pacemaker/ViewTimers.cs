@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over. The term is
-/// the fixed time after which the next replica becomes the primary.
+/// The three time-outs that end a view: its primary is absent, it makes no progress, or its term is over. A
+/// <em>term</em> is the fixed time after which the next replica becomes the primary. That view change is a
+/// <em>rotation</em>.
 /// </summary>
 /// <remarks>
 /// The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
@@ -116,9 +117,8 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
     /// <summary>
-    /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A peer's
-    /// request to end the view (SUSPECT) gives no reason. So diagnostics use this method to tell the planned change of
-    /// primary at the end of a term from a failure.
+    /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A SUSPECT gives
+    /// no reason. So diagnostics use this method to tell a rotation from a failure.
     /// </summary>
     /// <remarks>A view works if it made progress within the last half of the time-out for silence.</remarks>
     public bool IsRotationExpected(double share, Instant now) =>

@@ -2,8 +2,8 @@ namespace OrleansPbft;
 
 /// <summary>A point in time, in microseconds since 1970-01-01T00:00:00Z.</summary>
 /// <remarks>
-/// The protocol never reads a clock. Its host, the code that runs it, passes the time in with each input, and that time
-/// never goes backwards within one process.
+/// The protocol never reads a clock. Its host passes the time in with each input, and that time never goes backwards
+/// within one process.
 /// </remarks>
 /// <param name="Microseconds">May be any value; hosts give wall-clock time, simulations virtual time.</param>
 internal readonly record struct Instant(long Microseconds) : IComparable<Instant>

@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Identifies a session, which is a numbered series of one client's requests. The client chooses it (ADR 0044).
-/// </summary>
+/// <summary>Identifies a <see cref="Session"/>. The client chooses the id (ADR 0044).</summary>
 /// <param name="Value">
 /// The expiry in seconds since 1970 (32 bits), then 31 random bits. The random bits keep apart the sessions of programs
 /// that share a client key.
@@ -15,10 +13,7 @@ internal readonly record struct SessionId(long Value)
     /// <summary>The placeholder for reads, which belong to no session.</summary>
     public static SessionId None => new(0);
 
-    /// <summary>
-    /// No request of the session is executed once the cluster's agreed time, which follows the batches' timestamps, has
-    /// reached this instant.
-    /// </summary>
+    /// <summary>No request of the session is executed once the agreed time has reached this instant.</summary>
     public Instant Expiry => new((Value >> RandomBits) * MicrosecondsPerSecond);
 
     /// <summary>Makes an id. The expiry is rounded down to a second.</summary>

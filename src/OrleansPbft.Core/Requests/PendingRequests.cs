@@ -17,7 +17,7 @@ internal sealed class PendingRequests(ProtocolOptions options)
     /// <remarks>
     /// A client's request is admitted only while that client has fewer requests waiting than the pool has free places.
     /// So one client that floods gets half of the capacity, and two get a third each. The same rule divides a client's
-    /// share among its sessions (independent series of requests).
+    /// share among its sessions.
     /// </remarks>
     public bool HasRoom(RequestId id, int bytes)
     {

@@ -141,8 +141,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     /// suspect a correct primary.
     /// </summary>
     /// <remarks>
-    /// There are three causes: the request was already executed, its <see cref="Session"/> (the time-limited series of
-    /// requests to which it belongs) has expired, or its client may no longer use the cluster.
+    /// There are three causes: the request was already executed, its session has expired, or its client may no longer
+    /// use the cluster.
     /// </remarks>
     private bool RemoveIfSettled(Request request)
     {

@@ -6,9 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 internal abstract class Job(StateSnapshot state)
 {
-    /// <summary>
-    /// The snapshot's rows (key-value entries) that the job reads. The storage keeps them until the job is done.
-    /// </summary>
+    /// <summary>The snapshot's rows that the job reads. The storage keeps them until the job is done.</summary>
     public RowOverlay Rows { get; } = state.Rows.Pin();
 
     /// <summary>

@@ -19,8 +19,8 @@ internal enum WorkloadKind
     ScheduledWork,
 
     /// <summary>
-    /// The work for a batch outside of its requests: expiring client sessions, pruning the log of operations (the
-    /// ledger), and collecting the state's changes.
+    /// The work for a batch outside of its requests: expiring client sessions, pruning the ledger, and collecting the
+    /// state's changes.
     /// </summary>
     Batch,
 

@@ -3,21 +3,18 @@ using System.Buffers.Binary;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps the <see cref="StateHeader"/> and the change set (the differences from the previous checkpoint) of each recent
-/// checkpoint. A lagging peer can then fetch the changes instead of the whole state. Not thread-safe.
+/// Keeps the <see cref="StateHeader"/> and the <see cref="ChangeSet"/> of each recent checkpoint. A lagging peer can
+/// then fetch the changes instead of the whole state. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The history takes at most a quarter of the state's size, and keeps nothing for longer than a day, by the
+/// The change history takes at most a quarter of the state's size, and keeps nothing for longer than a day, by the
 /// checkpoints' timestamps. While a peer is catching up from it, the history may grow as large as the state. The
 /// history is not replicated, so it may differ between replicas.
 /// </remarks>
 /// <param name="minBytes">How many bytes the history may take, however small the state is.</param>
 internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
 {
-    /// <summary>
-    /// The number of the key space (a separately sorted set of keys in the storage) that maps a checkpoint's sequence
-    /// number to its header.
-    /// </summary>
+    /// <summary>The key space that maps a checkpoint's sequence number to its header.</summary>
     public const byte HeaderSpace = 0xF2;
 
     /// <summary>

@@ -2,16 +2,14 @@ using Blake3;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The rows (key-value entries) of the replicated state that differ between a checkpoint and the one before it.
-/// </summary>
+/// <summary>The rows of the replicated state that differ between a checkpoint and the one before it.</summary>
 /// <remarks>Encoded: (table (u8) ‖ row)*, in ascending order of table and key.</remarks>
 /// <param name="Tables">The changes of each table that has any.</param>
 internal sealed record ChangeSet(WriteBatch[] Tables)
 {
     /// <summary>
     /// Decodes a change set. The bytes must be authentic: the caller must have compared their digest with
-    /// <see cref="StateHeader.Changes"/> of a checkpoint that a quorum's signatures prove.
+    /// <see cref="StateHeader.Changes"/> of a certified checkpoint.
     /// </summary>
     public static ChangeSet Decode(ReadOnlySpan<byte> bytes)
     {

@@ -3,15 +3,13 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A key's row (its version and value) at the last checkpoint, and its row now. A <see cref="Row.Removal"/> stands for
-/// an absent row.
+/// A key's row at the last checkpoint, and its row now. A <see cref="Row.Removal"/> stands for an absent row.
 /// </summary>
 internal readonly record struct RowChange(Row Before, Row After);
 
 /// <summary>
-/// Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest. Each table of the
-/// state is divided into key ranges that have their own hashes. A range that grows too large is split, which requires
-/// reading its rows.
+/// Computes a checkpoint from the previous one and the changes since: its ranges, hashes and digest. A range that grows
+/// too large is split, which requires reading its rows.
 /// </summary>
 /// <remarks>
 /// Building takes microseconds for each changed row. The builder is immutable, so it can run in the background, as a
@@ -30,8 +28,6 @@ internal sealed class CheckpointBuilder(
 )
 {
     public StateSnapshot Previous => previous;
-
-    public SequenceNumber Sequence => sequence;
 
     /// <summary>Returns the checkpoint; null if a range that must be split cannot be read.</summary>
     /// <inheritdoc cref="Build" path="/param"/>

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service whose state says which clients may use the cluster. No replica executes the requests of an unlisted
-/// client.
+/// A service whose state says which clients may use the cluster: the <em>access list</em>. No replica executes the
+/// requests of an unlisted client.
 /// </summary>
 internal interface IClientList
 {
@@ -29,8 +29,8 @@ internal interface IClientList
     static string AddTo(string services, bool isListed) => isListed ? $"{services},{ServiceName}" : services;
 
     /// <summary>
-    /// How many clients the cluster file (the cluster's configuration) names. Only a new configuration can remove them,
-    /// and they may add other clients to the list.
+    /// How many clients the cluster file names. Only a new configuration can remove them, and they may add other
+    /// clients to the list.
     /// </summary>
     int PermanentClients { get; }
 

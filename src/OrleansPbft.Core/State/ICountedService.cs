@@ -7,8 +7,8 @@ namespace OrleansPbft.Core;
 internal interface ICountedService
 {
     /// <summary>
-    /// The work that the operations of the current request or read have done so far. It is measured in steps
-    /// (<see cref="Work"/>) instead of time, so that every replica counts the same amount and stops at the same point.
+    /// The work that the operations of the current request or read have done so far. It is measured in units of
+    /// <see cref="Work"/> instead of time, so that every replica counts the same amount and stops at the same point.
     /// </summary>
     int Steps { get; }
 

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The ledger: a service that records ordered operations as the entries of a Merkle log (ADR 0055). Its size does not
-/// count against <see cref="ProtocolOptions.MaxStateMiB"/>.
+/// The ledger, as the replicated state uses it (ADR 0055). Its size does not count against
+/// <see cref="ProtocolOptions.MaxStateMiB"/>.
 /// </summary>
 internal interface ILedger
 {

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service with long polls: reads that are answered only when something changes (ADR 0060). A topic is a name that
-/// the service chooses for something that can change.
+/// A service with long polls (ADR 0060). A <em>topic</em> is a name that the service chooses for something that can
+/// change.
 /// </summary>
 internal interface IWatchedService
 {

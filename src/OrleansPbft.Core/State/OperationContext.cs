@@ -19,11 +19,7 @@ internal readonly record struct OperationContext
     /// The time on which the replicas have agreed for this batch, in UTC and whole microseconds. It follows the
     /// primary's clock. It is later than that of every batch before it.
     /// </summary>
-    public DateTimeOffset Time
-    {
-        get => Timestamp.ToDateTimeOffset();
-        init => Timestamp = Instant.Of(value);
-    }
+    public Instant Timestamp { get; init; }
 
     /// <summary>The sequence number of the batch that contains the operation.</summary>
     public SequenceNumber Sequence { get; init; }
@@ -39,9 +35,6 @@ internal readonly record struct OperationContext
     /// influence it.
     /// </summary>
     public ulong Seed { get; init; }
-
-    /// <inheritdoc cref="Time"/>
-    public Instant Timestamp { get; init; }
 
     /// <summary>
     /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began.

@@ -5,8 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// The canonical encoding of the results of a request's operations: count (u32) ‖ count × (status (u8) ‖ length (u32) ‖
-/// bytes), little-endian. If the cluster keeps a ledger (a log with an entry for each operation), the index of the
-/// request's first entry (i64) follows.
+/// bytes), little-endian. If the cluster keeps a ledger, the index of the request's first entry (i64) follows.
 /// </summary>
 internal static class OperationResults
 {

@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Splits and merges a table's key ranges at a checkpoint. A range is the unit in which rows (key-value entries) are
-/// hashed and transferred, so its weight (bytes plus a fixed cost for each row) must stay bounded. The result is
-/// deterministic, so every replica gets the same ranges.
+/// Splits and merges a table's ranges at a checkpoint. Rows are hashed and transferred by range, so a range's weight
+/// must stay bounded. The result is deterministic, so every replica gets the same ranges.
 /// </summary>
 /// <remarks>
 /// No range with several rows stays above twice the limit, whatever keys clients choose. Splitting must read and hash a

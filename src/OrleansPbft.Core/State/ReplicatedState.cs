@@ -8,8 +8,7 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 
 /// <summary>
 /// Everything that replicas must agree on: the services, the client sessions with their cached replies, and the agreed
-/// time, which follows the batches' timestamps. Each service keeps its data in a table of rows (key-value entries).
-/// This class executes the batches.
+/// time. Each service keeps its data in a <see cref="StateTable"/>. This class executes the batches.
 /// </summary>
 /// <remarks>
 /// One replica owns it and calls it synchronously, so execution is part of the state machine (ADR 0001). Not
@@ -128,15 +127,10 @@ internal sealed class ReplicatedState
 
     public SequenceNumber LastExecuted { get; private set; }
 
-    /// <summary>
-    /// True when the epoch, the period with the current cluster configuration, has ended. <see cref="LastExecuted"/> is
-    /// then its last checkpoint.
-    /// </summary>
+    /// <summary>True when the epoch has ended. <see cref="LastExecuted"/> is then its last checkpoint.</summary>
     public bool HasEnded => !IsLost && _configuration?.HasEnded == true;
 
-    /// <summary>
-    /// The checkpoint that a client last requested in order to take a backup of the state; zero for none.
-    /// </summary>
+    /// <summary>The checkpoint that a client last requested in order to make a backup file; zero for none.</summary>
     public SequenceNumber RequestedCheckpoint =>
         _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
 
@@ -149,7 +143,10 @@ internal sealed class ReplicatedState
             ? LastExecuted.RoundUp(_options.CheckpointInterval)
             : SequenceNumber.Zero;
 
-    /// <summary>The agreed time of the last batch that had requests.</summary>
+    /// <summary>
+    /// The agreed time of the last batch that had requests. The <em>agreed time</em> is the clock of the replicated
+    /// state. It follows the batches' timestamps, and never goes back.
+    /// </summary>
     public Instant LastTimestamp { get; private set; }
 
     /// <summary>Called with each exception that ends an operation, for logging. The handler must not throw.</summary>
@@ -169,10 +166,12 @@ internal sealed class ReplicatedState
     public IEndorsedService EndorsedService => (IEndorsedService)_services[Endorsed.Index!.Value];
 
     /// <summary>
-    /// A hash chain over the results and writes (outcomes) of all grain calls so far. Each batch with outcomes names
-    /// the digest that the state had when they were computed.
+    /// A hash chain over the outcomes of all grain calls so far. Each batch with outcomes names the digest that the
+    /// state had when they were computed.
     /// </summary>
-    /// <remarks>A recovery may lack a batch. The chain then shows which later outcomes must not be applied.</remarks>
+    /// <remarks>
+    /// A disaster recovery may lack a batch. The chain then shows which later outcomes must not be applied.
+    /// </remarks>
     public Digest OutcomeChain => _sessions.OutcomeChain;
 
     /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>
@@ -300,8 +299,9 @@ internal sealed class ReplicatedState
     internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
 
     /// <summary>
-    /// The requests of the last batch that were not executed and must be ordered again. Either their client had reached
-    /// its work limit, or the changes since the last checkpoint had reached their memory limit.
+    /// The <em>deferred</em> requests of the last batch: they were not executed, and must be ordered again. Either
+    /// their client had reached its work limit, or the changes since the last checkpoint had reached their memory
+    /// limit.
     /// </summary>
     internal IReadOnlySet<RequestId> Deferred => _deferred;
 
@@ -563,9 +563,9 @@ internal sealed class ReplicatedState
             var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
             if (reply is not null && calls.IsSettled(context.Position))
             {
-                // The request was admitted when it was tried, but is not admitted now. Only a recovery that left out
-                // requests can cause that. Later outcomes rely on this request's writes, or on the work that its failure
-                // has postponed, so they are dropped too.
+                // The request was admitted when it was tried, but is not admitted now. Only a disaster recovery that
+                // left out requests can cause that. Later outcomes rely on this request's writes, or on the work that
+                // its failure has postponed, so they are dropped too.
                 _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(context.Position));
                 (agreed, calls) = (null, SettledCalls.None);
             }

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Decides whether a request is executed, or is answered from its session or refused. Grain calls are tried before
-/// their batch is ordered. That <see cref="Trial"/> and the batch's execution both use these rules, so that every
-/// request with an outcome is also executed. No method changes the state.
+/// Decides whether a request is executed, or is answered from its session or refused. A <see cref="Trial"/> and the
+/// batch's execution both use these rules, so that every request with an outcome is also executed. No method changes
+/// the state.
 /// </summary>
 /// <param name="clients">Null if all clients are served.</param>
 internal readonly struct RequestAdmission(ReplicatedState state, SessionTable sessions, IClientList? clients)

@@ -45,7 +45,7 @@ internal sealed class RequestExecutor(
         }
     }
 
-    /// <summary>Takes a request's results and writes from its outcomes. No code of the application runs.</summary>
+    /// <summary>Applies a request's outcomes. No code of the application runs.</summary>
     public void Apply(
         Request request,
         in OperationContext first,

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Reads the rows (key-value entries) that one table had at the last checkpoint, and keeps the recently used rows in
-/// memory (ADR 0067). Thread-safe.
+/// Reads the rows that one table had at the last checkpoint, and keeps the recently used rows in memory (ADR 0067).
+/// Thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>All that is cached is true of the current checkpoint, so the cache changes no result. The storage is read

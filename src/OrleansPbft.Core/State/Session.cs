@@ -13,8 +13,7 @@ internal enum RequestState
     Executed,
 
     /// <summary>
-    /// The number is older than the recent numbers that the session remembers (its window). The request was executed
-    /// long ago, or never will be.
+    /// The number is older than the session's window. The request was executed long ago, or never will be.
     /// </summary>
     BelowWindow,
 }
@@ -24,8 +23,9 @@ internal enum RequestState
 internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, ReadOnlyMemory<byte>? Results);
 
 /// <summary>
-/// A numbered series of one client's requests, as part of the replicated state. The session remembers which numbers in
-/// its window (the most recent request numbers) were executed, and their results, so that no request executes twice.
+/// A numbered series of one client's requests with an expiry, as part of the replicated state. The session remembers
+/// which numbers in its window were executed, and their results, so that no request executes twice. The <em>session
+/// window</em> is the range of recent request numbers that the replicas accept.
 /// </summary>
 /// <remarks>
 /// <para>The replies are stored only in <paramref name="table"/>, so a session takes the same memory however many

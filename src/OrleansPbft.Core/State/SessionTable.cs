@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// All client sessions, as part of the replicated state. A session remembers which of a client's numbered requests were
-/// executed, so that each request executes at most once (ADR 0044).
+/// All <see cref="Session"/>s, as part of the replicated state. With them, each request executes at most once
+/// (ADR 0044).
 /// </summary>
 /// <remarks>
 /// <para>A session begins with its first executed request. It is never removed before its expiry, and executes nothing

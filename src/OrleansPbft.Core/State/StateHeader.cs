@@ -9,12 +9,12 @@ namespace OrleansPbft.Core;
 /// ADR 0053).
 /// </summary>
 /// <remarks>
-/// A state consists of tables of key-value entries. The first table holds the client sessions and has no name. The
-/// other tables belong to the services and have their names. The header is the first part of every state transfer.
-/// Encoded: time (i64) ‖ previous sequence number (i64) ‖ previous digest ‖ changes ‖ index ‖ count (u8) ‖ count ×
-/// (length (u8) ‖ name ‖ entries (i64) ‖ size (i64) ‖ length (u16) ‖ table header).
+/// A state consists of tables. The first table holds the client sessions and has no name. The other tables belong to
+/// the services and have their names. The header is the first part of every state transfer. Encoded: time (i64) ‖
+/// previous sequence number (i64) ‖ previous digest ‖ changes ‖ range index ‖ count (u8) ‖ count × (length (u8) ‖ name
+/// ‖ entries (i64) ‖ size (i64) ‖ length (u16) ‖ table header).
 /// </remarks>
-/// <param name="Timestamp">The replicated clock, which follows the batches' timestamps.</param>
+/// <param name="Timestamp">The agreed time.</param>
 internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<StateHeader.Table> Tables)
 {
     /// <summary>The most tables that a state has, and the most bytes of a service's name.</summary>
@@ -38,8 +38,8 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
     public ContentDescriptor Changes { get; init; }
 
     /// <summary>
-    /// The length and digest of the state's index (<see cref="StateRange.EncodeIndex"/>). The index divides the tables
-    /// into key ranges and lists each range's checksum, so this digest covers every entry.
+    /// The length and digest of the range index (<see cref="StateRange.EncodeIndex"/>). That index lists each range's
+    /// checksum, so this digest covers every row.
     /// </summary>
     public ContentDescriptor Index { get; init; }
 

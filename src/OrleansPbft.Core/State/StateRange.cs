@@ -4,7 +4,7 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The rows (key-value entries) between two keys, in one table of the replicated state. A range has its own hash, so it
+/// A <em>range</em>: the rows between two keys, in one table of the replicated state. A range has its own hash, so it
 /// can be transferred, verified, repaired and backed up separately (a partition in TOCS 2002, section 6.2.1).
 /// </summary>
 /// <param name="Size">The bytes of its encoded rows.</param>
@@ -41,7 +41,7 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         Row.EncodeAll([.. ranges.Select(static range => range.ToRow(withHash: false))]);
 
     /// <summary>
-    /// Decodes a state's index. Returns null unless the index has the digest that the header names, and matches the
+    /// Decodes a range index. Returns null unless the index has the digest that the header names, and matches the
     /// header's tables.
     /// </summary>
     public static ImmutableArray<StateRange>? ReadIndex(IReadOnlyList<Row>? rows, in StateHeader header)
@@ -70,8 +70,8 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
     }
 
     /// <summary>
-    /// Encodes the range as a row of the index. Key: table (u8) ‖ first key. Version: the row count. Value: size (i64)
-    /// ‖ checksum ‖ optionally the full hash.
+    /// Encodes the range as a row of the range index. Key: table (u8) ‖ first key. Version: the row count. Value: size
+    /// (i64) ‖ checksum ‖ optionally the full hash.
     /// </summary>
     public Row ToRow(bool withHash)
     {
@@ -129,8 +129,8 @@ internal sealed record StateRange(byte Table, KeyRange Keys, long Count, long Si
         $"range {Convert.ToHexStringLower(Keys.From.AsSpan(..Math.Min(16, Keys.From.Length)))}… of table {Table}";
 
     /// <summary>
-    /// Returns true if the ranges cover exactly the header's tables. A matching digest of the index does not prove
-    /// that: the header may come from a file that no quorum has signed, and may then be inconsistent itself.
+    /// Returns true if the ranges cover exactly the header's tables. A matching digest of the range index does not
+    /// prove that: the header may come from a file that no quorum has signed, and may then be inconsistent itself.
     /// </summary>
     private static bool Covers(ImmutableArray<StateRange> index, StateHeader header) =>
         index.All(static range =>

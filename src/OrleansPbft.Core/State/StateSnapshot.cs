@@ -4,12 +4,11 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The replicated state at one checkpoint, as tables of rows (key-value entries). Any thread may read it, but only
-/// while the replica keeps the storage from freeing those rows, for example with <see cref="Replica.Lease"/>.
+/// The replicated state at one checkpoint, as tables of rows. Any thread may read it, but only while the replica keeps
+/// the storage from freeing those rows, for example with <see cref="Replica.Lease"/>.
 /// </summary>
 /// <param name="ranges">
-/// The state's index. The tables are divided into ranges of adjacent keys, and the index lists these ranges in order,
-/// each with the checksum of its rows.
+/// The <em>range index</em>: the <see cref="StateRange"/>s of all tables in order, each with the checksum of its rows.
 /// </param>
 /// <param name="storage">The storage in which the state is saved, or will be saved.</param>
 internal sealed class StateSnapshot(
@@ -86,7 +85,7 @@ internal sealed class StateSnapshot(
     /// </summary>
     public StateTable[] OpenTables() => [.. new StateBuffer(this).Tables.Select(static table => new StateTable(table))];
 
-    /// <summary>Reads and verifies everything: the header, the index, and each range that has rows.</summary>
+    /// <summary>Reads and verifies everything: the header, the range index, and each range that has rows.</summary>
     /// <exception cref="DamagedStateException">A range cannot be read, or has other rows.</exception>
     public IEnumerable<Chunk> ReadAll()
     {

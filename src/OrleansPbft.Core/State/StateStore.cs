@@ -4,9 +4,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps the replicated state in a storage, as it was at one certified checkpoint, whose digest a quorum has signed
-/// (ADR 0053). The state consists of a <see cref="StateHeader"/>, the rows (key-value entries), and an index that lists
-/// the rows' key ranges with their hashes. Not thread-safe.
+/// Keeps the replicated state in a storage, as it was at one certified checkpoint (ADR 0053). The state consists of a
+/// <see cref="StateHeader"/>, the rows, and the range index with the ranges' hashes. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// After any crash, the stored rows either match the stored header or are marked as unverified, because each step is
@@ -15,7 +14,7 @@ namespace OrleansPbft.Core;
 internal sealed class StateStore
 {
     /// <summary>
-    /// The key space in which the storage keeps the index. Its rows are those of <see cref="StateRange.ToRow"/>.
+    /// The key space in which the storage keeps the range index. Its rows are those of <see cref="StateRange.ToRow"/>.
     /// </summary>
     public const byte IndexSpace = 0xF0;
 
@@ -42,9 +41,7 @@ internal sealed class StateStore
         Reload();
     }
 
-    /// <summary>
-    /// The key of a row whose version the storage changes at each salvage, that is, whenever it drops unreadable rows.
-    /// </summary>
+    /// <summary>The key of a row whose version the storage changes at each salvage.</summary>
     public static ReadOnlySpan<byte> SalvageKey => "salvage"u8;
 
     public IStateStorage Storage { get; }
@@ -57,15 +54,15 @@ internal sealed class StateStore
     /// <summary>The header of the checkpoint <see cref="Id"/>.</summary>
     public StateHeader Header { get; private set; }
 
-    /// <summary>The index of the checkpoint <see cref="Id"/>; null if the index is missing.</summary>
+    /// <summary>The range index of the checkpoint <see cref="Id"/>; null if the index is missing.</summary>
     public ImmutableArray<StateRange>? Ranges { get; private set; }
 
     /// <summary>The state at the checkpoint <see cref="Id"/>; null while the rows are unverified.</summary>
     public StateSnapshot? State { get; private set; }
 
     /// <summary>
-    /// The state at the checkpoint <see cref="Id"/>, in which ranges may be wrong or missing. Null if the index is
-    /// missing.
+    /// The state at the checkpoint <see cref="Id"/>, in which ranges may be wrong or missing. Null if the range index
+    /// is missing.
     /// </summary>
     public StateSnapshot? UnverifiedState =>
         Ranges is { } ranges ? new(Id!.Value, Header, ranges, new([], Storage.Current), Storage) : null;
@@ -90,7 +87,8 @@ internal sealed class StateStore
     public static bool IsVerified(IRowReader rows) => rows.Get(MarkSpace, VerifiedKey)?.Version == SalvageOf(rows);
 
     /// <summary>
-    /// Counts the rows of all key spaces by reading them, including the index and the <see cref="ChangeHistory"/>.
+    /// Counts the rows of all key spaces by reading them, including the range index and the
+    /// <see cref="ChangeHistory"/>.
     /// </summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public static long CountRows(IRowReader rows) =>
@@ -216,7 +214,7 @@ internal sealed class StateStore
             Finish(ranges);
     }
 
-    /// <summary>Reads all rows, and returns true if each range of the index has its checksum.</summary>
+    /// <summary>Reads all rows, and returns true if each range of the range index has its checksum.</summary>
     public bool HasSoundRanges() =>
         Ranges?.All(range => range.Verify(range.TryRead(Storage.Current)) is not null) == true;
 

@@ -65,8 +65,8 @@ internal sealed class StateTable
     public Digest Root => Digest.Of([(byte)Header.Length, .. Header, .. Row.EncodeAll([.. Rows])]);
 
     /// <summary>
-    /// The bytes of all rows (encoded entries) that were read, plus <see cref="Work.SeekBytes"/> for each search. The
-    /// count is equal at every replica, whether the rows came from a cache or from the disk.
+    /// The bytes of all rows that were read, plus <see cref="Work.SeekBytes"/> for each search. The count is equal at
+    /// every replica, whether the rows came from a cache or from the disk.
     /// </summary>
     public long BytesVisited { get; set; }
 

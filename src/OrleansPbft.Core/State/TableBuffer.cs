@@ -4,9 +4,9 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// One table of the replicated state after the last executed batch: a checkpoint's rows (key-value entries), the
-/// changes since, and a cache of the checkpoint's rows. The replica and a <see cref="ServiceJob"/> may read at the same
-/// time, but nobody may read while the table is changed.
+/// One table of the replicated state after the last executed batch: a checkpoint's rows, the changes since, and a cache
+/// of the checkpoint's rows. The replica and a <see cref="ServiceJob"/> may read at the same time, but nobody may read
+/// while the table is changed.
 /// </summary>
 /// <remarks>
 /// At the end of a checkpoint interval, its changes are <i>sealed</i>: they are set aside while a background job hashes

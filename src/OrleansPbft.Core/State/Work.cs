@@ -25,8 +25,7 @@ internal static class Work
     public const int SeekBytes = 1024;
 
     /// <summary>
-    /// What a scan costs for its start and for each row, because it may have to seek past tombstones (markers of
-    /// deleted keys) each time.
+    /// What a scan costs for its start and for each row, because it may have to seek past tombstones each time.
     /// </summary>
     public const int OfScannedRow = 1024;
 

@@ -29,8 +29,8 @@ internal sealed class BatchFetcher(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Notes how far the primary has proposed, according to its STATUS, the periodic message in which a replica reports
-    /// its progress. Connections deliver in order, so a proposal that has not arrived before that STATUS was lost.
+    /// Notes how far the primary has proposed, according to its STATUS. Connections deliver in order, so a proposal
+    /// that has not arrived before that STATUS was lost.
     /// </summary>
     public void OnStatus(Status peer)
     {

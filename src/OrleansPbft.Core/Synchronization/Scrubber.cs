@@ -1,9 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Continuously verifies the stored state against its certified digest, a few key ranges at a time. This finds disk
-/// corruption while the peers still have good copies, and also wrong rows (key-value entries) that pass the storage's
-/// own checksums.
+/// Continuously verifies the stored state against its certified digest, a few ranges at a time. This finds disk
+/// corruption while the peers still have good copies, and also wrong rows that pass the storage's own checksums.
 /// </summary>
 /// <remarks>
 /// A mismatch raises <see cref="IStateStorage.Damage"/>, and <see cref="StateTransfer"/> then repairs the state.

@@ -3,13 +3,12 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Sends chunks (separately verifiable parts of a checkpoint's state) to peers that fetch the state, and tells the
-/// storage which old snapshots it may free.
+/// Makes this replica a <em>donor</em>: sends chunks to peers that fetch the state, and tells the storage which old
+/// snapshots it may free.
 /// </summary>
 /// <remarks>
-/// A peer's request gives it a lease. The lease keeps the requested state, and the change sets (differences between
-/// checkpoints) that lead there from the peer's own state. Each peer has at most one lease, which bounds what a faulty
-/// peer can make us keep.
+/// A peer's request gives it a lease. The lease keeps the requested state, and the change sets that lead there from the
+/// peer's own state. Each peer has at most one lease, which bounds what a faulty peer can make us keep.
 /// </remarks>
 internal sealed class StateDonor(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {

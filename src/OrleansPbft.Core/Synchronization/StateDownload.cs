@@ -3,18 +3,16 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors, which are the peers that send
-/// the chunks, need not be trusted. A chunk is a checkpoint's header, its change set (the rows, or key-value entries,
-/// that differ from the previous checkpoint), its index (the list of key ranges with their checksums), or the rows of
-/// one range.
+/// Brings a <see cref="StateStore"/> to one certified checkpoint, the target. The donors need not be trusted.
 /// </summary>
 /// <remarks>
 /// <para>The download follows the chain of headers from the target back to the stored checkpoint, and applies the
 /// change sets in between. If the stored rows were verified, it is then done. Otherwise, or if the change sets are
-/// unavailable, it fetches the target's index, verifies each local range, and fetches the ranges that differ.</para>
+/// unavailable, it fetches the target's range index, verifies each local range, and fetches the ranges that
+/// differ.</para>
 /// <para>Every chunk is verified by a chain of digests. The certificate proves the target's header. A header proves the
-/// previous header, its own change set and its index. The index proves each range. Progress is stored as it is made, so
-/// it is not lost with a later target or a restart. The class is not thread-safe.</para>
+/// previous header, its own change set and its range index. The range index proves each range. Progress is stored as it
+/// is made, so it is not lost with a later target or a restart. The class is not thread-safe.</para>
 /// </remarks>
 internal sealed class StateDownload
 {
@@ -29,12 +27,12 @@ internal sealed class StateDownload
     private readonly ReplicaContext? _context;
     private readonly Dictionary<ChunkId, ContentDescriptor> _wants = []; // the missing chunks of the current phase
     private readonly SortedSet<long> _ready = []; // the numbers of the missing chunks that are not requested yet
-    private readonly List<Link> _links = []; // the checkpoints that are not applied yet, the oldest last
+    private readonly List<ChainedCheckpoint> _chain = []; // the checkpoints that are not applied yet, the oldest last
     private readonly Dictionary<long, ChangeSet> _arrived = [];
     private ChunkKind _phase = ChunkKind.Header;
     private CheckpointId? _stored; // the store's checkpoint after this download's last write
     private StateHeader? _header;
-    private int _linksWanted; // how many links, from the end of _links, have had their change sets requested
+    private int _chainWanted; // how many checkpoints, from the end of _chain, have had their change sets requested
     private long _bytesAhead;
     private IEnumerator<int>? _applying;
     private Job<StateSnapshot?>? _hashing; // hashes the change set that is being applied
@@ -86,7 +84,7 @@ internal sealed class StateDownload
     /// <summary>True if <see cref="Walk"/> has something to do.</summary>
     public bool CanWalk =>
         _phase == ChunkKind.Changes
-            ? _links is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value) && _hashing?.IsDone != false
+            ? _chain is [.., var next] && _arrived.ContainsKey(next.Id.Sequence.Value) && _hashing?.IsDone != false
             : _visited < _ranges.Length;
 
     public long ChunksTaken { get; private set; }
@@ -154,13 +152,13 @@ internal sealed class StateDownload
 
     /// <summary>
     /// Stops using change sets. Unless the target is complete, the download continues by comparing the stored ranges
-    /// with the target's index, and fetching the ranges that differ.
+    /// with the target's range index, and fetching the ranges that differ.
     /// </summary>
     public void SkipHistory()
     {
         _wants.Clear();
         _ready.Clear();
-        _links.Clear();
+        _chain.Clear();
         _arrived.Clear();
         (_phase, Progress) = (ChunkKind.Index, (0, _header!.Value.Bytes));
         if (Result is not null)
@@ -185,9 +183,9 @@ internal sealed class StateDownload
         )
             return false;
         _header ??= header;
-        _links.Add(new(id, header));
+        _chain.Add(new(id, header));
         Progress = (0, Progress.Total + header.Changes.Bytes);
-        var cost = Progress.Total + (_links.Count * (long)bytes.Length);
+        var cost = Progress.Total + (_chain.Count * (long)bytes.Length);
         if (cost > Math.Max(_header.Value.Bytes, _local.Options.MinHistoryBytes))
             SkipHistory(); // fetching the ranges is cheaper than fetching all these change sets
         else if (header.Previous == _stored)
@@ -202,9 +200,9 @@ internal sealed class StateDownload
     private void WantChanges()
     {
         _phase = ChunkKind.Changes;
-        while (_linksWanted < _links.Count && _bytesAhead < MaxBytesAhead)
+        while (_chainWanted < _chain.Count && _bytesAhead < MaxBytesAhead)
         {
-            var (id, header) = _links[^++_linksWanted];
+            var (id, header) = _chain[^++_chainWanted];
             _bytesAhead += header.Changes.Bytes;
             if (header.Changes.Bytes == 0)
                 _arrived.Add(id.Sequence.Value, new([]));
@@ -215,7 +213,7 @@ internal sealed class StateDownload
 
     private int ApplyNext()
     {
-        var (id, header) = _links[^1];
+        var (id, header) = _chain[^1];
         try
         {
             _applying ??= Apply(id, header, _arrived[id.Sequence.Value]).GetEnumerator();
@@ -235,10 +233,10 @@ internal sealed class StateDownload
             return 1;
         }
 
-        _links.RemoveAt(_links.Count - 1);
-        (_linksWanted, _bytesAhead) = (_linksWanted - 1, _bytesAhead - header.Changes.Bytes);
+        _chain.RemoveAt(_chain.Count - 1);
+        (_chainWanted, _bytesAhead) = (_chainWanted - 1, _bytesAhead - header.Changes.Bytes);
         Progress = (Progress.Done + header.Changes.Bytes, Progress.Total);
-        if (_links.Count > 0)
+        if (_chain.Count > 0)
             WantChanges();
         else
             SkipHistory();
@@ -339,7 +337,7 @@ internal sealed class StateDownload
     }
 
     /// <summary>A checkpoint between the stored one and the target.</summary>
-    private sealed record Link(CheckpointId Id, StateHeader Header);
+    private sealed record ChainedCheckpoint(CheckpointId Id, StateHeader Header);
 }
 
 /// <summary>What became of a chunk that a donor sent.</summary>

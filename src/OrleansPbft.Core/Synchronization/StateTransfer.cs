@@ -4,14 +4,13 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Fetches the state at the stable checkpoint when this replica lacks it, or the key ranges of that state that are
-/// damaged on its disk.
+/// Runs state transfers and repairs. A <em>state transfer</em> fetches the state at the stable checkpoint when this
+/// replica lacks it. A <em>repair</em> fetches only the ranges of that state that are damaged on its disk.
 /// </summary>
 /// <remarks>
-/// <para>Chunks, which are separately verifiable parts of the state, come from several peers, the donors, at once. Each
-/// chunk is verified against the certified digest (TOCS 2002, section 6.2), so a faulty donor can only waste time.
-/// Unless its state has diverged, the replica keeps voting meanwhile. That is safe, because a vote depends on the log
-/// and not on the state.</para>
+/// <para>Chunks come from several donors at once. Each chunk is verified against the certified digest (TOCS 2002,
+/// section 6.2), so a faulty donor can only waste time. Unless its state has diverged, the replica keeps voting
+/// meanwhile. That is safe, because a vote depends on the log and not on the state.</para>
 /// <para>If the stable checkpoint advances, the current download is still finished. The next download needs only the
 /// changes since, so the replica catches up as long as it fetches changes faster than the cluster makes them.</para>
 /// <para>A transfer or repair is reported as complete only when the journal has saved its state.</para>
@@ -30,8 +29,8 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
     public const int MaxRequests = 32;
 
     /// <summary>
-    /// How many local rows (key-value entries) are applied or verified in one uninterrupted step, or slice. The work
-    /// then pauses for a quarter of the time that the step took, so that the replica can handle messages.
+    /// How many local rows are applied or verified in one uninterrupted step, or slice. The work then pauses for a
+    /// quarter of the time that the step took, so that the replica can handle messages.
     /// </summary>
     private const int RowsPerSlice = 4096;
 
@@ -206,7 +205,7 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
 
     /// <summary>
     /// Starts a transfer, or restarts it because more damage was found. If the stored state is damaged, or differs from
-    /// the state that a quorum signed, no local row is trusted until it is verified.
+    /// the certified state, no local row is trusted until it is verified.
     /// </summary>
     private void Start()
     {

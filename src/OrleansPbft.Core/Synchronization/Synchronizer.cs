@@ -110,10 +110,9 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
 
         answeredAt = Now;
 
-        // The sender has left our view, and may be waiting for replicas that have not heard that we gave the view up
-        // (permanently voted to end it). They leave the view only when a quorum has done so. So tell all replicas
-        // again. One broadcast serves all such senders. A broadcast for each sender would cost n³ messages in the
-        // cluster.
+        // The sender has left our view, and may be waiting for replicas that have not heard that we gave the view up.
+        // They leave the view only when a quorum has done so. So tell all replicas again. One broadcast serves all such
+        // senders. A broadcast for each sender would cost n³ messages in the cluster.
         var isAwaited = Replica.WantedView > Replica.View && peer.View > Replica.View;
         if (isAwaited && Now >= _announcedAt.Plus(Options.StatusInterval / 2))
         {
@@ -125,8 +124,8 @@ internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(co
     }
 
     /// <summary>
-    /// Resends our votes for the slots (sequence numbers) that a peer has not executed. A peer that is ahead gets our
-    /// STATUS, so that it resends the messages that we lack.
+    /// Resends our votes for the slots that a peer has not executed. A peer that is ahead gets our STATUS, so that it
+    /// resends the messages that we lack.
     /// </summary>
     /// <param name="sentBefore">
     /// How many messages the replica's other components have just resent to the peer. It is only added to the count in

@@ -6,13 +6,10 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Runs the replica of one member (an organisation in the cluster) across epochs. An epoch is a period with fixed
-/// members, keys, options and application code (ADR 0049).
-/// </summary>
+/// <summary>Runs the replica of one member across epochs (ADR 0049).</summary>
 /// <remarks>
 /// <para>Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
-/// has sent that certificate, the manager performs a handover: it stops the replica, advances the
+/// has sent that certificate, the manager performs a <em>handover</em>: it stops the replica, advances the
 /// <see cref="MemberDirectory"/>, and starts a new replica from that directory as it would after a restart.</para>
 /// <para>The manager runs on the node's thread. Other threads may use its properties, <see cref="Learn"/> and
 /// <see cref="PrepareVotingKey"/>.</para>
@@ -23,9 +20,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The delay before a failed or blocked handover is retried. If the next epoch needs another build of the
-    /// application, the process also waits this long before it exits, because peers may still need to fetch the epoch's
-    /// certificate.
+    /// The delay before a failed or blocked handover is retried. If the next epoch needs another program, the process
+    /// also waits this long before it exits, because peers may still need to fetch the epoch's certificate.
     /// </summary>
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(1);
 
@@ -51,14 +47,12 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     public EpochContext Cluster { get; private set; } = null!; // set by Start
 
     /// <summary>
-    /// Whether the member may vote in the entered epoch, and if not, why. The epoch must list the member's voting key,
-    /// which is the key that signs its replica's messages.
+    /// Whether the member may vote in the entered epoch, and if not, why. The epoch must list the member's voting key.
     /// </summary>
     public MemberStanding Standing { get; private set; }
 
     /// <summary>
-    /// The newest cluster file (the certified history of all epochs) that the member knows. The member may not have
-    /// entered the file's last epoch yet.
+    /// The newest cluster file that the member knows. The member may not have entered the file's last epoch yet.
     /// </summary>
     public ClusterFile Newest => _newest;
 
@@ -72,7 +66,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     /// <param name="exchange">
     /// Receives the newest known cluster file, and returns it with any later epochs that the process knows. It is
     /// called before the epoch is entered, because the newest epoch decides which of the member's identity keys is
-    /// used. An identity key authenticates the organisation, and is separate from its replica's voting key.
+    /// used.
     /// </param>
     /// <exception cref="JournalException">The directory is lost, in use, damaged, or another member's.</exception>
     public void Start(Func<ClusterFile, ClusterFile>? exchange = null)
@@ -117,8 +111,8 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
     }
 
-    /// <summary>Builds the replica and connections of a proposed epoch as a trial, without starting them.</summary>
-    /// <returns>Why the trial failed; null if it succeeded.</returns>
+    /// <summary>Builds the replica and connections of a proposed epoch as a dry run, without starting them.</summary>
+    /// <returns>Why the dry run failed; null if it succeeded.</returns>
     public string? TryBuild(ClusterConfiguration next, KeyPair identity)
     {
         if (FindProblemWithOptions(next) is { } problem)

@@ -1,13 +1,13 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Asks the other members of the cluster whether a later epoch (a period with a new configuration) has begun, in case
-/// this member's replica has missed the end of its epoch.
+/// Asks the other members of the cluster whether a later epoch has begun, in case this member's replica has missed the
+/// end of its epoch.
 /// </summary>
 /// <remarks>
-/// A link (the connection to a peer) works only within one epoch, so a peer with an open link need not be asked. A peer
-/// whose link has only just closed is not asked either, because all links close during a normal change of epochs. The
-/// peers are asked concurrently, so a slow peer delays no other.
+/// A link works only within one epoch, so a peer with an open link need not be asked. A peer whose link has only just
+/// closed is not asked either, because all links close during a normal change of epochs. The peers are asked
+/// concurrently, so a slow peer delays no other.
 /// </remarks>
 internal sealed class EpochWatcher(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {

@@ -7,8 +7,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// The files, network and factories that a <see cref="PbftNode"/> gets from its process, which is a silo or a
-/// simulation. The node runs the replica of one member (organisation), and builds a new replica for each epoch (a
-/// period with a fixed configuration). Only the node decides when the epoch changes.
+/// simulation. Only the node decides when the epoch changes.
 /// </summary>
 /// <remarks>The methods are called on the node's thread, so long operations must be asynchronous.</remarks>
 internal interface INodeEnvironment
@@ -37,11 +36,11 @@ internal interface INodeEnvironment
     EpochContext CreateCluster(ClusterFile file, KeyPair? votingKey, string? inactive, ClusterConfiguration? proposed);
 
     /// <summary>Makes the services and the replica of an epoch.</summary>
-    /// <param name="journal">Null for the trial of a proposed epoch, whose replica never runs.</param>
+    /// <param name="journal">Null for the dry run of a proposed epoch, whose replica never runs.</param>
     ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal);
 
     /// <summary>
-    /// Builds the connections of a proposed epoch as a trial, without opening them. Throws if they cannot be built.
+    /// Builds the connections of a proposed epoch as a dry run, without opening them. Throws if they cannot be built.
     /// </summary>
     void TryConnections(EpochContext cluster, ReplicaHost replica, KeyPair identity);
 
@@ -72,8 +71,8 @@ internal interface INodeEnvironment
 }
 
 /// <summary>
-/// A member's configuration folder: its name, its identity key, and a copy of the cluster file, which lists the
-/// configurations of all epochs. The folder may be read-only.
+/// A member's configuration folder: its name, its identity key, and a copy of the cluster file. The folder may be
+/// read-only.
 /// </summary>
 internal interface IMemberFolder
 {
@@ -85,10 +84,7 @@ internal interface IMemberFolder
     /// <summary>The cluster file as it was when the process started.</summary>
     ClusterFile File { get; }
 
-    /// <summary>
-    /// The key that authenticates the organisation, for example in its configuration commands. The replica signs its
-    /// votes with another key.
-    /// </summary>
+    /// <summary>The member's identity key.</summary>
     KeyPair Identity { get; }
 
     /// <summary>
@@ -138,5 +134,5 @@ internal interface IMemberNetwork
     Task SubmitAsync(ConfigurationCommand command);
 
     /// <inheritdoc cref="ConfigurationClient.ReadProposalsAsync"/>
-    Task<Proposal[]> ReadProposalsAsync();
+    Task<ConfigurationProposal[]> ReadProposalsAsync();
 }

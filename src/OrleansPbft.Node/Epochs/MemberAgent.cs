@@ -8,9 +8,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Submits the configuration commands that need no administrator, on behalf of the member (organisation) that runs this
-/// silo. The commands declare the silo's program (its build of the application), and confirm that the silo is ready for
-/// a proposed change of the cluster's configuration.
+/// Submits the configuration commands that need no administrator, on behalf of the member that runs this silo. The
+/// commands declare the silo's program, and confirm that the silo is ready for a configuration proposal.
 /// </summary>
 internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
@@ -25,8 +24,8 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     /// <summary>The name of this silo's member.</summary>
     public string Member => Folder.Member;
 
-    /// <summary>The pending proposals to change the configuration, according to this silo's replica.</summary>
-    public Proposal[] Proposals =>
+    /// <summary>The open configuration proposals, according to this silo's replica.</summary>
+    public ConfigurationProposal[] Proposals =>
         epochs.Replica?.InspectService(
             static (ConfigurationService service) => service.HasEnded ? [] : service.Proposals.ToArray()
         )
@@ -110,12 +109,13 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         }
     }
 
-    private bool AwaitsThisSilo(Proposal proposal) => proposal.Round is not null && !proposal.Ready.Contains(Member);
+    private bool AwaitsThisSilo(ConfigurationProposal proposal) =>
+        proposal.Round is not null && !proposal.Ready.Contains(Member);
 
     /// <summary>
     /// Confirms readiness for all proposals concurrently, so that one refusal delays no other proposal.
     /// </summary>
-    private Task ConfirmReadyAsync(ClusterConfiguration current, IEnumerable<Proposal> proposals) =>
+    private Task ConfirmReadyAsync(ClusterConfiguration current, IEnumerable<ConfigurationProposal> proposals) =>
         Task.WhenAll(
             proposals
                 .Select(proposal => TrySignReady(current, proposal))
@@ -123,7 +123,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
                 .Select(ready => host.Network.SubmitAsync(ready))
         );
 
-    private Respond? TrySignReady(ClusterConfiguration current, Proposal proposal)
+    private Respond? TrySignReady(ClusterConfiguration current, ConfigurationProposal proposal)
     {
         var next = current.Next(proposal.Changes);
         if (!ConfigurationRules.Staying(current, next).Contains(Member))
@@ -131,7 +131,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         using var identity = Folder.LoadIdentityOf(next);
         if (FindObstacle(next, identity) is not { } obstacle)
             return Respond.Of(current, Member, proposal, ProposalResponse.Ready, identity!);
-        if (IsNewMessage(Proposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
+        if (IsNewMessage(ConfigurationProposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             host.Log.NotReady(proposal.Id, obstacle);
         return null;
     }

@@ -45,9 +45,7 @@ internal sealed class ActiveFault
         }
     }
 
-    /// <summary>
-    /// Shows an incoming envelope (an encoded message) to the fault. Returns false if the envelope must be dropped.
-    /// </summary>
+    /// <summary>Shows an incoming envelope to the fault. Returns false if the envelope must be dropped.</summary>
     public bool Receives(in IncomingEnvelope envelope)
     {
         if (envelope.Origin == _self.Index)

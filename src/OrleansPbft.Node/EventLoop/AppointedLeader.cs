@@ -2,13 +2,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Holds a replica's current <see cref="Leader"/>, the state machine that queues requests and puts them into batches
-/// for the primary. Not thread-safe.
-/// </summary>
+/// <summary>Holds a replica's current <see cref="Leader"/>. Not thread-safe.</summary>
 /// <remarks>
-/// A leader grain owns this object. Simulations, and silos that share no Orleans cluster (a federation), call it on the
-/// replica's own thread instead.
+/// A leader grain owns this object. Simulations and the silos of a federation call it on the replica's own thread
+/// instead.
 /// </remarks>
 internal sealed class AppointedLeader
 {
@@ -23,8 +20,8 @@ internal sealed class AppointedLeader
     /// </summary>
     public LeaderAnswer Order(LeaderRound round)
     {
-        // The replica passes a new appointment to have the leader's state discarded. That happens when the cluster's
-        // configuration has changed, or when an earlier call has failed or its answer was refused.
+        // The replica passes a new appointment to have the leader's state discarded. That happens when the epoch has
+        // changed, or when an earlier call has failed or its answer was refused.
         if (_leader is null || _appointment != round.Appointment)
         {
             _appointment = round.Appointment;

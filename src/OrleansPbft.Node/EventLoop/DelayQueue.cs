@@ -3,8 +3,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Makes a replica slow, for fault injection. Delays every outgoing envelope (encoded message) by the same time, which
-/// preserves their order. Envelopes that exceed the queue's limits are dropped. Thread-safe.
+/// Makes a replica slow, for fault injection. Delays every outgoing envelope by the same time, which preserves their
+/// order. Envelopes that exceed the queue's limits are dropped. Thread-safe.
 /// </summary>
 internal sealed class DelayQueue
 {

@@ -32,8 +32,8 @@ internal sealed class EffectSender(LoopContext context)
     private ActiveFault? Fault => context.Faults?.Current;
 
     /// <summary>
-    /// Adds an effect: a message that the replica has asked to send. The next <see cref="Flush"/> sends it at the
-    /// latest, except that replies may wait for a later flush.
+    /// Adds an effect that sends a message. The next <see cref="Flush"/> sends it at the latest, except that replies
+    /// may wait for a later flush.
     /// </summary>
     public void Add(Instant now, in Effect effect, string? traceParent)
     {

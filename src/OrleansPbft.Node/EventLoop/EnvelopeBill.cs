@@ -3,9 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Adds up the costs of one received envelope (one or more messages, authenticated together) other than the measured
-/// processing time. Also decides whether the costs are charged to the sender's share of the replica's time. A sender
-/// that exceeds its share is throttled.
+/// Adds up the costs of one received envelope other than the measured processing time. Also decides whether the costs
+/// are charged to the sender's share of the replica's time.
 /// </summary>
 /// <param name="envelopeBytes">The size of the envelope.</param>
 internal struct EnvelopeBill(int envelopeBytes)

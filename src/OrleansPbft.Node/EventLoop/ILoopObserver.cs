@@ -6,11 +6,7 @@ namespace OrleansPbft.Node;
 /// Observes a replica's loop without influencing the protocol. A silo uses observers for metrics, logs and traces, and
 /// a simulation uses them to check invariants.
 /// </summary>
-/// <remarks>
-/// In each iteration, the loop verifies envelopes (authenticated messages), passes each input to the replica (a step),
-/// flushes the journal, and performs the steps' effects, such as sending messages. Methods are called on the loop's
-/// thread, unless they say otherwise.
-/// </remarks>
+/// <remarks>Methods are called on the loop's thread, unless they say otherwise.</remarks>
 internal interface ILoopObserver
 {
     /// <summary>An envelope was verified.</summary>
@@ -32,7 +28,7 @@ internal interface ILoopObserver
     /// <summary>The replica is about to process this input.</summary>
     void OnStepping(in Arrival arrival) { }
 
-    /// <summary>The replica, or its leader (the state machine that batches requests), has finished a step.</summary>
+    /// <summary>The replica or its leader has finished a step.</summary>
     /// <param name="now">The time that was passed to the step.</param>
     /// <param name="arrival">The step's input; default for the replica's start, and for a step of the leader.</param>
     /// <param name="effects">The step's effects, none of which has been performed yet.</param>

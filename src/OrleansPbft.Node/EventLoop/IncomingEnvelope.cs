@@ -2,10 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// An envelope (encoded messages with their signature or MAC) that has reached a replica, with the transport's
-/// information about it.
-/// </summary>
+/// <summary>An envelope that has reached a replica, with the transport's information about it.</summary>
 /// <param name="Bytes">The whole envelope. The bytes must not be modified afterwards.</param>
 /// <param name="Origin">The id of the replica that delivered the envelope, or <see cref="FromClients"/>.</param>
 /// <param name="TraceParent">The envelope's W3C trace context, if any.</param>

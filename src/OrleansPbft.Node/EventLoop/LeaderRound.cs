@@ -3,9 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Identifies one instance of a replica's leader, by reference equality. The leader is the state machine that batches
-/// requests while the replica is the primary. A replica makes a new appointment when it starts, and whenever its leader
-/// has failed or lost its state.
+/// Identifies one instance of a replica's leader, by reference equality. A replica makes a new appointment when it
+/// starts, and whenever its leader has failed or lost its state.
 /// </summary>
 internal sealed class LeaderAppointment(ReplicaId replica, ProtocolOptions options)
 {

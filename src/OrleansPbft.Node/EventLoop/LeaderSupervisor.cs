@@ -3,9 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// A replica's side of the calls to its leader, which batches requests while the replica is the primary and may run in
-/// a separate grain. The supervisor gathers the inputs of each call (a round), has the replica check each answer, and
-/// appoints a new leader if the current leader has failed or lost its state (ADR 0058).
+/// A replica's side of the calls to its leader, which may run in a separate grain. The supervisor gathers the inputs of
+/// each <see cref="LeaderRound"/>, has the replica check each answer, and appoints a new leader if the current leader
+/// has failed or lost its state (ADR 0058).
 /// </summary>
 /// <remarks>Only the loop calls its methods.</remarks>
 internal sealed class LeaderSupervisor(Replica replica, LoopContext context)

@@ -14,10 +14,10 @@ internal sealed record LoopContext
 
     public required HostClock Clock { get; init; }
 
-    /// <summary>The write-ahead log, which makes votes and proposals durable before they are sent.</summary>
+    /// <summary>Makes votes and proposals durable before they are sent.</summary>
     public required IReplicaJournal Journal { get; init; }
 
-    /// <summary>Verifies the signatures and MACs of the envelopes (encoded messages) that arrive.</summary>
+    /// <summary>Verifies the signatures and MACs of the envelopes that arrive.</summary>
     public required IEnvelopeVerifier Verifier { get; init; }
 
     /// <summary>Authenticates and sends messages.</summary>
@@ -35,8 +35,8 @@ internal sealed record LoopContext
     public IServiceThread? ServiceThread { get; init; }
 
     /// <summary>
-    /// The Diffie-Hellman keys from which MAC keys are derived. The loop announces the public key to its peers when it
-    /// starts. Null to sign all messages instead.
+    /// The replica's session keys. The loop announces the public key to its peers when it starts. Null to sign all
+    /// messages instead.
     /// </summary>
     public SessionKeys? Sessions { get; init; }
 

@@ -27,7 +27,7 @@ internal readonly record struct IterationCost(TimeSpan Duration, WorkloadKind Ca
 
 /// <summary>
 /// Keeps the iterations of a <see cref="ReplicaLoop"/> short, and charges their time to the peers and clients that
-/// cause the work. A peer or client that exceeds its share of the time is throttled.
+/// cause the work.
 /// </summary>
 /// <remarks>Only for the loop's thread. Jobs run on other threads, and the loop collects them when they have ended.</remarks>
 internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares shares) : IReplicaScheduler
@@ -259,9 +259,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             context.Wake();
         });
 
-    /// <summary>
-    /// Charges for reads of grains, or notes the times of a trial, which runs grain calls before they are ordered.
-    /// </summary>
+    /// <summary>Charges for reads of grains, or notes the times of a trial.</summary>
     /// <remarks>
     /// A trial is charged only when its requests are executed. Otherwise a faulty primary could get a correct client
     /// throttled at all replicas, by having the same request tried again and again.

@@ -6,9 +6,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The event loop of a <see cref="Replica"/>. An iteration verifies the envelopes (encoded messages) that have arrived,
-/// and passes each message to the replica (a step). At the primary, it then makes one call (a round) to the leader,
-/// which puts requests into batches. Finally it makes all journal records durable with one flush, and only then sends.
+/// The event loop of a <see cref="Replica"/>. An <em>iteration</em> verifies the envelopes that have arrived, and steps
+/// the replica with each message. At the primary, it then makes one <see cref="LeaderRound"/>. Finally it makes all
+/// journal records durable with one flush, and only then sends.
 /// </summary>
 /// <remarks>
 /// The loop has no thread. After <see cref="LoopContext.Wake"/> and at <see cref="WakeAt"/>, its owner calls
@@ -94,8 +94,8 @@ internal sealed class ReplicaLoop
     public int WaitingReplies => _sender.Waiting;
 
     /// <summary>
-    /// The stable checkpoint with which this replica's epoch (the period of one cluster configuration) has ended; null
-    /// until the journal records that produce the checkpoint are durable.
+    /// The stable checkpoint with which this replica's epoch has ended; null until the journal records that produce the
+    /// checkpoint are durable.
     /// </summary>
     /// <remarks>
     /// The replica itself knows the checkpoint before the flush. But the next epoch starts from this state, so

@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Alters the input of a correct replica and the envelopes (encoded, signed messages) that it sends, so that the
-/// replica appears faulty.
+/// Alters the input of a correct replica and the envelopes that it sends, so that the replica appears faulty.
 /// </summary>
 /// <remarks>
 /// <para>The replica's state machines stay correct. This base class alters nothing, and each fault mode overrides the

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Node;
 
-/// <summary>An encoded message that a faulty replica sends to a peer, or to itself. Its bytes may be corrupt.</summary>
+/// <summary>An envelope that a faulty replica sends to a peer, or to itself. Its bytes may be corrupt.</summary>
 internal readonly record struct PeerEnvelope(ReplicaId To, ReadOnlyMemory<byte> Bytes);
 
-/// <summary>An encoded message that a faulty replica sends to a client. Its bytes may be corrupt.</summary>
+/// <summary>An envelope that a faulty replica sends to a client. Its bytes may be corrupt.</summary>
 internal readonly record struct ClientEnvelope(ClientId To, ReadOnlyMemory<byte> Bytes);

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Turns the messages of a faulty replica into envelopes (encoded, signed messages). The signer has only that replica's
-/// key, but may sign anything with the key.
+/// Turns the messages of a faulty replica into envelopes. The signer has only that replica's key, but may sign anything
+/// with the key.
 /// </summary>
 internal interface IFaultSigner
 {

@@ -5,9 +5,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Observes a replica's leader (the component that batches requests while the replica is the primary), and writes the
-/// "order" spans. Such a span lasts from a request's arrival to the PRE-PREPARE that holds the request, and the
-/// PRE-PREPARE carries the span's trace context.
+/// Observes a replica's leader, and writes the "order" spans. Such a span lasts from a request's arrival to the
+/// PRE-PREPARE that holds the request, and the PRE-PREPARE carries the span's trace context.
 /// </summary>
 internal sealed class LeaderObserver(ReplicaId replica)
 {

@@ -29,7 +29,7 @@ internal sealed class ProtocolHistory
     private readonly ReplicaSet _hosted;
     private readonly HostClock _clock;
     private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
-    private readonly EventLog _events = new(EventsKept);
+    private readonly RecentEvents _events = new(EventsKept);
     private readonly RateReport _rates;
     private readonly AnswerComparison _answers = new();
     private readonly ReplicaEvents[] _differences; // by replica, also those of other processes

@@ -260,9 +260,7 @@ internal static partial class ProtocolLog
             sequence
         );
 
-    /// <summary>
-    /// Logs that a view has begun as planned, because a primary leads only for a limited time (its term).
-    /// </summary>
+    /// <summary>Logs that a view has begun as planned, because the last primary's term was over.</summary>
     public static void Rotated(this ILogger log, ReplicaId replica, View view, ReplicaId primary) =>
         log.LogViewChange(
             new(2022, nameof(Rotated)),

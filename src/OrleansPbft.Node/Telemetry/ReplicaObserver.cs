@@ -8,7 +8,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// Observes everything that one replica receives, does and sends. The observer records the times in a timeline for each
-/// slot (sequence number), view change and checkpoint, and derives spans, metrics, events and log lines from them.
+/// slot, view change and checkpoint, and derives spans, metrics, events and log lines from them.
 /// </summary>
 /// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
 internal sealed class ReplicaObserver : ILoopObserver
@@ -258,9 +258,8 @@ internal sealed class ReplicaObserver : ILoopObserver
     }
 
     /// <summary>
-    /// Reports a rotation as one informational event, in place of the usual events of a view change. A rotation is a
-    /// planned view change, after the primary has led for its allotted time. Returns false if the event is not part of
-    /// a rotation.
+    /// Reports a rotation as one informational event, in place of the usual events of a view change. Returns false if
+    /// the event is not part of a rotation.
     /// </summary>
     private bool TryReportRotation(in ProtocolEvent what, Instant now)
     {

@@ -11,10 +11,7 @@ internal sealed record GrainChange(string Source, FeedLocation Location, FeedVal
 /// <summary>The cluster has lost changes that a <see cref="ChangeReader"/> has seen.</summary>
 internal sealed class LostHistoryException() : Exception("The cluster was restored to an earlier state.");
 
-/// <summary>
-/// Reads the <see cref="ChangeFeed"/>, the replicas' log of changed grain data, from a client. An answer is accepted
-/// only if f + 1 replicas gave it. Not thread-safe.
-/// </summary>
+/// <summary>Reads the <see cref="ChangeFeed"/> from a client. Not thread-safe.</summary>
 /// <param name="sources">
 /// The data to read, without duplicates. Each source is a grain type, a slash, and the stored name of the fields, a
 /// state or a collection.

@@ -28,7 +28,7 @@ internal sealed class ClientHealthCheck(
                     .For(IConfigurationService.ServiceName)
                     .QueryAsync([new ReadMember(configuration.Members[0].Name).Encode()], cancellationToken);
             }
-            // A cluster without a configuration runs all replicas in one process, so that process is asked.
+            // A cluster without a configuration is a local cluster, so its one process is asked.
             else if ((await setup.AskSiloAsync(host, cancellationToken)).Id != cluster.Id)
             {
                 return HealthCheckResult.Unhealthy(

@@ -97,8 +97,8 @@ internal static class GrainFailure
     /// <param name="grainStack">The stack trace of the grain's exception, if it is known.</param>
     public static Exception? Rebuild(PbftOperationException refusal, ValueReader reader, string? grainStack = null)
     {
-        // Loading the type is safe: f + 1 replicas, and so at least one correct replica, have sent this name.
-        // If this program's class has a field that was not sent, the reader returns PartialFields instead.
+        // Loading the type is safe: f + 1 replicas have sent this name. If this program's class has a field that was
+        // not sent, the reader returns PartialFields instead.
         var typed =
             refusal.Details is { } details
             && Type.GetType(details.Type) is { IsAbstract: false } type
@@ -191,7 +191,7 @@ internal static class GrainFailure
     private static FieldsCodec FieldsOf(Type type) => Fields.GetValue(type, static type =>
         {
             var codecs = Codecs.For(type.Assembly);
-            var members = Member.Of(type, TypeNames.IsOfPlatform).Where(static member => !member.IsIgnored);
+            var members = TypeMember.Of(type, TypeNames.IsOfPlatform).Where(static member => !member.IsIgnored);
             return new(type, new(members, codecs));
         });
 }

@@ -21,7 +21,7 @@ internal sealed class OrleansReferenceType
         Methods =
         [
             .. interfaces
-                .SelectMany(static type => type.GetMethods(Member.AnyInstance))
+                .SelectMany(static type => type.GetMethods(TypeMember.AnyInstance))
                 .Where(static method => method is { IsVirtual: true, IsPrivate: false }),
         ];
         if (Array.Find(Methods, static method => method.IsGenericMethod) is { } generic)
@@ -43,7 +43,7 @@ internal sealed class OrleansReferenceType
             ]
         );
         var type = module.DefineType(name, TypeAttributes.Sealed, typeof(OrleansReference), interfaces);
-        var inherited = typeof(OrleansReference).GetConstructors(Member.AnyInstance).Single();
+        var inherited = typeof(OrleansReference).GetConstructors(TypeMember.AnyInstance).Single();
         DefineConstructor(type, ParametersOf(inherited), inherited);
         foreach (var (index, method) in Methods.Index())
             Implement(type, method, index);
@@ -70,7 +70,11 @@ internal sealed class OrleansReferenceType
             TypeAttributes.Public,
             typeof(Attribute)
         );
-        DefineConstructor(attribute, [typeof(string)], typeof(Attribute).GetConstructors(Member.AnyInstance).Single());
+        DefineConstructor(
+            attribute,
+            [typeof(string)],
+            typeof(Attribute).GetConstructors(TypeMember.AnyInstance).Single()
+        );
         var constructor = attribute.CreateType().GetConstructors().Single();
         foreach (var used in types.SelectMany(AssembliesOf).Distinct())
             assembly.SetCustomAttribute(new(constructor, [used.GetName().Name]));

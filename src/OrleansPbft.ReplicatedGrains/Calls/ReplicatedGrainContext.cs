@@ -78,7 +78,7 @@ internal sealed class ReplicatedGrainContext(
 
     private NotSupportedException Unsupported() =>
         new(
-            $"{path} is a replicated grain, which has no activation in Orleans' runtime. See docs/guides/from-orleans.md."
+            $"{path} is a replicated grain, which has no activation in Orleans' runtime. See 'pbft docs from-orleans'."
         );
 
     private sealed class Reference(GrainId id, IGrainReferenceRuntime runtime)

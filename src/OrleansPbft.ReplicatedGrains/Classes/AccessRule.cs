@@ -53,7 +53,7 @@ internal sealed class AccessRule
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
     public static IEnumerable<string> FindProblems(Type grain)
     {
-        const BindingFlags Own = Member.Own | BindingFlags.Static;
+        const BindingFlags Own = TypeMember.Own | BindingFlags.Static;
         var maps = Array.ConvertAll(GrainInterface.AllOf(grain), grain.GetInterfaceMap);
         var called = maps.SelectMany(static map => map.InterfaceMethods.Concat(map.TargetMethods))
             .Select(static method => method.GetBaseDefinition())
@@ -165,5 +165,5 @@ internal sealed class AccessRule
     private static bool OnlyNamesRoles(AuthorizeAttribute rule) =>
         rule.Roles is not null
         && !rule.GetType().GetInterfaces().Except(typeof(AuthorizeAttribute).GetInterfaces()).Any()
-        && !Member.Of(rule.GetType(), static owner => owner == typeof(AuthorizeAttribute)).Any();
+        && !TypeMember.Of(rule.GetType(), static owner => owner == typeof(AuthorizeAttribute)).Any();
 }

@@ -5,9 +5,8 @@ using Orleans.Streams;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Resolves the callbacks with which a grain class receives stream items and the answers of external systems
-/// (<see cref="GrainOutbox"/>). No grain stays in memory between calls, so a callback is stored as the name of a
-/// method.
+/// Resolves the callbacks with which a grain class receives stream items and the answers of its
+/// <see cref="GrainOutbox"/>. No grain stays in memory between calls, so a callback is stored as the name of a method.
 /// </summary>
 internal sealed class GrainCallbacks(Type grain)
 {
@@ -56,7 +55,7 @@ internal sealed class GrainCallbacks(Type grain)
             static (name, grain) =>
                 GrainClass
                     .AncestorsOf(grain)
-                    .Select(ancestor => ancestor.GetMember(name, MemberTypes.Method, Member.Own))
+                    .Select(ancestor => ancestor.GetMember(name, MemberTypes.Method, TypeMember.Own))
                     .FirstOrDefault(static methods => methods.Length > 0)
                     is [MethodInfo { IsGenericMethod: false } only]
                     ? only

@@ -20,11 +20,11 @@ internal sealed class GrainClass
         Interface = GrainInterface.OfClass(type);
         Codecs = Codecs.For(type.Assembly);
         Constructor = new(type, Codecs);
-        var fields = Member
+        var fields = TypeMember
             .Of(type, IsOurs)
             .Where(static member => !member.IsIgnored && !GrainConstructor.IsInfrastructure(member.Field.FieldType))
             .ToLookup(member => Constructor.IsInjected(member.Field.FieldType));
-        Fields = new(type, new(fields[false], Codecs, Member.RetiredBy(type, IsOurs)));
+        Fields = new(type, new(fields[false], Codecs, TypeMember.RetiredBy(type, IsOurs)));
         ServiceFields = [.. fields[true]];
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
@@ -109,7 +109,7 @@ internal sealed class GrainClass
     public FieldsCodec Fields { get; }
 
     /// <summary>The fields that hold constructor-injected objects, and are therefore not stored.</summary>
-    public Member[] ServiceFields { get; }
+    public TypeMember[] ServiceFields { get; }
 
     /// <summary>The persistent states and durable collections of the class.</summary>
     public GrainFacet[] Facets { get; }
@@ -137,19 +137,13 @@ internal sealed class GrainClass
 
     public ImplicitStreamSubscriptionAttribute[] ImplicitSubscriptions { get; }
 
-    /// <summary>
-    /// True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>, from which clients copy grain
-    /// data into a database.
-    /// </summary>
+    /// <summary>True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>.</summary>
     public bool IsFed => Array.Exists(_readers, static rule => rule.Data.HasFlag(GrainData.Changes));
 
     /// <summary>The methods with their access rules, sorted by name.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 
-    /// <summary>
-    /// True if the weaver (a build tool) has inserted the work counters of <see cref="GrainMeter"/> into the class's
-    /// assembly. Otherwise nothing stops an endless loop.
-    /// </summary>
+    /// <summary>True if the class's assembly is woven. Otherwise nothing stops an endless loop.</summary>
     public bool IsCounted => GrainMeter.IsCounted(Type.Assembly);
 
     /// <summary>

@@ -15,9 +15,7 @@ internal static class GrainClassCheck
         && !type.IsAssignableTo(typeof(GrainReference))
         && (type.IsAssignableTo(typeof(ReplicatedGrain)) || type.IsAssignableTo(typeof(IReplicatedGrain)));
 
-    /// <summary>
-    /// Checks the classes of an assembly. The build tool OrleansPbft.Weaver calls this by reflection.
-    /// </summary>
+    /// <summary>Checks the classes of an assembly. The weaver calls this by reflection.</summary>
     public static IReadOnlyList<(Type Type, string Problem)> FindProblems(Assembly assembly) =>
         Run(assembly.GetTypes().Where(IsGrain), container: null).Problems;
 
@@ -85,7 +83,7 @@ internal static class GrainClassCheck
             .Where(contract =>
                 contract != typeof(IRemindable)
                 && !GrainInterface.AllOf(type).Contains(contract)
-                && contract.GetMethods(Member.AnyInstance).Length > 0
+                && contract.GetMethods(TypeMember.AnyInstance).Length > 0
             )
             .Select(plain =>
                 $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Let {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
@@ -96,7 +94,8 @@ internal static class GrainClassCheck
     {
         if (type.IsAssignableTo(typeof(IIncomingGrainCallFilter)))
             yield return $"{type.Name} is its own {nameof(IIncomingGrainCallFilter)}, which replicas do not run. Use [Authorize] and [GrainsOnly], or check Caller in its methods.";
-        var methods = type.GetMethods(Member.AnyInstance).Where(static method => method.DeclaringType != typeof(Grain));
+        var methods = type.GetMethods(TypeMember.AnyInstance)
+            .Where(static method => method.DeclaringType != typeof(Grain));
         if (
             methods.Any(static method =>
                 method.Name.EndsWith(nameof(IGrainBase.OnDeactivateAsync), StringComparison.Ordinal)

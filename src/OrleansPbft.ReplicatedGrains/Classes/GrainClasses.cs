@@ -48,10 +48,7 @@ internal sealed class GrainClasses
     /// <summary>All classes, sorted by grain type name.</summary>
     public IReadOnlyList<GrainClass> All => _all;
 
-    /// <summary>
-    /// The names of the grain types whose changes are logged in the <see cref="ChangeFeed"/>, from which clients copy
-    /// grain data into a database.
-    /// </summary>
+    /// <summary>The names of the grain types whose changes are logged in the <see cref="ChangeFeed"/>.</summary>
     public string[] Fed { get; }
 
     /// <summary>How the keys of those classes' records and collection entries begin, in UTF-8.</summary>
@@ -62,8 +59,7 @@ internal sealed class GrainClasses
         ];
 
     /// <summary>
-    /// The names of the grain types whose code runs without limits, because the build did not insert the work counters
-    /// of <see cref="GrainMeter"/> into their assembly.
+    /// The names of the grain types whose code runs without limits, because their assembly is not woven.
     /// </summary>
     public string[] Uncounted => [.. _all.Where(static grain => !grain.IsCounted).Select(static grain => grain.Name)];
 
@@ -85,9 +81,7 @@ internal sealed class GrainClasses
                 : $"There is no grain {name}."
         );
 
-    /// <summary>
-    /// Finds the class of a grain, and the canonical form of the grain's path (its type name and key).
-    /// </summary>
+    /// <summary>Finds the class of a grain, and the canonical form of the grain's path.</summary>
     /// <param name="contract">An interface that the class must have.</param>
     /// <exception cref="OperationRejectedException">There is no such grain.</exception>
     public (GrainClass Class, GrainPath Path) Resolve(GrainPath grain, Type? contract = null)

@@ -6,8 +6,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Describes one persistent state or durable collection of a grain class. Each is a member of the grain's record, the
-/// map that is stored for the grain.
+/// Describes one persistent state or durable collection of a grain class. Each is a member of the
+/// <see cref="GrainRecord"/>.
 /// </summary>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
 /// <param name="Create">Makes the object that a grain uses for one call.</param>

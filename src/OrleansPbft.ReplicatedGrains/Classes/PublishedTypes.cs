@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal static class PublishedTypes
 {
-    private static readonly MethodInfo Publish = typeof(ReplicatedGrain).GetMethod(nameof(Publish), Member.Own)!;
+    private static readonly MethodInfo Publish = typeof(ReplicatedGrain).GetMethod(nameof(Publish), TypeMember.Own)!;
 
     /// <summary>Lists the declared classes and those derived from them, sorted by name.</summary>
     public static IEnumerable<Type> Of(GrainClass grain) =>
@@ -34,12 +34,12 @@ internal static class PublishedTypes
     {
         Type[] arguments = [.. outerArguments, .. type.GetGenericArguments()[outerArguments.Length..]];
         var own =
-            from method in type.GetMethods(Member.Own | BindingFlags.Static)
+            from method in type.GetMethods(TypeMember.Own | BindingFlags.Static)
             from instruction in ILInstruction.Decode(method.GetMethodBody()?.GetILAsByteArray() ?? [])
             where instruction.Code.OperandType == OperandType.InlineMethod
             let called = type.Module.ResolveMethod(instruction.Operand, arguments, method.GetGenericArguments())!
             where called.HasSameMetadataDefinitionAs(Publish)
             select called.GetGenericArguments()[0];
-        return own.Concat(type.GetNestedTypes(Member.Own).SelectMany(nested => DeclaredIn(nested, outerArguments)));
+        return own.Concat(type.GetNestedTypes(TypeMember.Own).SelectMany(nested => DeclaredIn(nested, outerArguments)));
     }
 }

@@ -25,7 +25,7 @@ internal static class ValueEquality
         // A record's Equals(object) is always generated. Its author can write only Equals(T).
         var equals = type.GetMethod(nameof(Equals), [type])!;
         if (equals.DeclaringType == typeof(ValueType) || equals.IsDefined(typeof(CompilerGeneratedAttribute)))
-            return Member.Of(type, TypeNames.IsOfPlatform).All(member => HoldsFor(member.Field.FieldType, visited));
+            return TypeMember.Of(type, TypeNames.IsOfPlatform).All(member => HoldsFor(member.Field.FieldType, visited));
         return type.IsValueType
             || (
                 equals.DeclaringType != typeof(object)

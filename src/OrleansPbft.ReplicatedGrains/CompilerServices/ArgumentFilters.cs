@@ -6,9 +6,9 @@ using Microsoft.Extensions.Logging;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Changes or refuses arguments that would make a .NET method depend on the machine. The weaver, a build tool that
-/// rewrites compiled code, inserts these filters before the calls in grain code, as it does for <see cref="Costs"/>.
-/// Outside of a replicated call (a grain call that a replica executes), the filters change nothing.
+/// Changes or refuses arguments that would make a .NET method depend on the machine. The weaver inserts these filters
+/// before the calls in grain code, as it does for <see cref="Costs"/>. Outside of a replicated call, the filters change
+/// nothing.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

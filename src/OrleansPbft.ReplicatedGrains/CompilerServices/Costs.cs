@@ -6,9 +6,8 @@ using System.Numerics;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Charges a grain call's budget of steps and memory for a .NET method, before that method runs. A step is a unit of
-/// work, about one method call or loop iteration. AllowList.txt assigns these costs to .NET methods, and the weaver (a
-/// build tool) inserts the calls into grain code.
+/// Charges a grain call's budget of steps and memory for a .NET method, before that method runs. AllowList.txt assigns
+/// these costs to .NET methods, and the weaver inserts the calls into grain code.
 /// </summary>
 /// <remarks>
 /// The weaver chooses the first overload that fits. A <see langword="long"/> parameter receives the size of an argument

@@ -5,8 +5,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
-/// Wraps the sequences that grain code passes to .NET, so that each enumerated element costs one step (one unit of
-/// work) of the call's budget. See <see cref="GrainMeter"/>.
+/// Wraps the sequences that grain code passes to .NET, so that each enumerated element costs one step of the call's
+/// budget. See <see cref="GrainMeter"/>.
 /// </summary>
 /// <remarks>
 /// The wrapper also hides arrays and lists from LINQ. LINQ would sum them with vector instructions, and whether such a

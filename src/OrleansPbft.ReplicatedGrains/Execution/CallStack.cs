@@ -6,9 +6,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The running grain calls of a transaction, which is one call from outside with all its nested calls. This class
-/// guarantees that a call which throws has changed nothing, whether or not its caller catches the exception, and that
-/// this exception has the same message at every replica.
+/// The running grain calls of a <see cref="GrainTransaction"/>. This class guarantees that a call which throws has
+/// changed nothing, whether or not its caller catches the exception, and that this exception has the same message at
+/// every replica.
 /// </summary>
 internal sealed class CallStack(GrainTransaction transaction, CallBudget budget, GrainOperation? operation)
 {

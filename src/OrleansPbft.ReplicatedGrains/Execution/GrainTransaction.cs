@@ -5,7 +5,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>One transaction at one replica: a call from outside, and all its nested calls (ADR 0029).</summary>
+/// <summary>
+/// One <em>transaction</em> at one replica: a call from outside, and all its nested calls (ADR 0029).
+/// </summary>
 /// <remarks>
 /// Everything runs on one thread, and a nested call has already ended when its proxy returns. <see cref="CallStack"/>
 /// gives each call a savepoint, so a call that throws has changed nothing.
@@ -266,10 +268,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         }
     }
 
-    /// <summary>
-    /// Runs a reminder, a one-way call, a stream delivery or the callback for an external system's answer
-    /// (<see cref="GrainOutbox"/>).
-    /// </summary>
+    /// <summary>Runs a reminder, a one-way call, a stream delivery or an outbox callback.</summary>
     /// <inheritdoc cref="Run(GrainCall)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {

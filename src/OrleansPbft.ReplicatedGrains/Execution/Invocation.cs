@@ -40,8 +40,7 @@ internal abstract class Invocation(GrainClass grain, GrainPath path, string name
 }
 
 /// <summary>
-/// A call of a method that is in no grain interface: a reminder, an item of a stream, or an external system's answer
-/// (<see cref="GrainOutbox"/>).
+/// A call of a method that is in no grain interface: a reminder, an item of a stream, or an outbox callback.
 /// </summary>
 internal sealed class CallbackInvocation(
     GrainClass grain,
@@ -78,10 +77,7 @@ internal abstract class MethodInvocation(
     public override Task Invoke(ReplicatedGrain instance) => Method.Invoke(instance, Arguments);
 }
 
-/// <summary>
-/// The outermost grain call of a transaction, which consists of this call and all its nested calls. The arguments and
-/// the result are JSON.
-/// </summary>
+/// <summary>The outermost grain call of a transaction. The arguments and the result are JSON.</summary>
 internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall call)
     : MethodInvocation(grain, path, grain.Get(call.Call), sender: null)
 {

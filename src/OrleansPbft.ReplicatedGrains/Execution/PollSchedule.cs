@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Decides when a silo polls, which means that it asks the cluster to run the due reminders and other scheduled work.
+/// Decides when a silo polls. A <em>poll</em> is an ordered request that runs the due <see cref="ScheduledWork"/>.
 /// </summary>
 /// <remarks>
 /// The primary's silo polls as soon as work is due. The replicas replace a primary that is down, so no work waits for

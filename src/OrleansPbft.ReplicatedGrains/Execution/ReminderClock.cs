@@ -1,8 +1,7 @@
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Tracks when this process should poll the cluster to run due reminders. A poll is an ordered request, so that all
-/// replicas run the reminders at the same sequence number. All replicas in the process share one clock.
+/// Tracks when this process should poll (<see cref="PollSchedule"/>). All replicas in the process share one clock.
 /// </summary>
 internal sealed class ReminderClock
 {

@@ -12,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class GetterCode
 {
-    private const BindingFlags Declared = Member.Own | BindingFlags.Static;
+    private const BindingFlags Declared = TypeMember.Own | BindingFlags.Static;
 
     private readonly GrainClass _grain;
     private readonly StringBuilder _text = new();

@@ -10,7 +10,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A property with an <see cref="IndexedAttribute"/> (ADR 0079).</summary>
-/// <remarks>A <em>term</em> is the ordered encoding of the property's value. No term is a prefix of another.</remarks>
+/// <remarks>
+/// An <em>index term</em> is the ordered encoding of the property's value. No term is a prefix of another.
+/// </remarks>
 internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
 {
     /// <summary>The longest part in a query. A term keeps one character more, which decides every comparison with it.</summary>
@@ -79,7 +81,7 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
             .. GrainClass
                 .AncestorsOf(grain.Type)
                 .Concat(grain.Type.GetInterfaces())
-                .SelectMany(static owner => owner.GetProperties(Member.Own | BindingFlags.Static))
+                .SelectMany(static owner => owner.GetProperties(TypeMember.Own | BindingFlags.Static))
                 .Where(static candidate =>
                     candidate.IsDefined(typeof(IndexedAttribute), inherit: false)
                     || candidate.IsDefined(typeof(AllowReadAttribute), inherit: false)

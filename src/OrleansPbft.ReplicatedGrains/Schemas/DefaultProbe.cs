@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 /// <param name="owner">The codec of the class that has the member.</param>
 /// <param name="codec">The codec of the member's type.</param>
-internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
+internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 {
     /// <summary>Stands for a default that no call has needed yet, or whose constructor fails in a made-up call.</summary>
     public const string Unknown = "unknown";
@@ -22,7 +22,7 @@ internal sealed class DefaultProbe(Codec owner, Member member, Codec codec)
     private const int MaxJsonBytes = 1024;
     private const long MicrosecondsBetweenProbes = 234_567_891_234_567; // changes each part of a date and a time
 
-    public Member Member => member;
+    public TypeMember Member => member;
 
     /// <summary>False if an object that lacks the member cannot be read.</summary>
     public bool Exists => owner is FieldsCodec || MemberDefaults.Of(owner.Type)?.Has(member) == true;

@@ -30,7 +30,7 @@ internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
             .Concat(
                 GrainClass
                     .AncestorsOf(grain.Type)
-                    .SelectMany(static ancestor => ancestor.GetMethods(Member.Own))
+                    .SelectMany(static ancestor => ancestor.GetMethods(TypeMember.Own))
                     .Where(method => grain.Callbacks.FindInput(method.Name) is not null)
                     .Select(static method => new MessageSlot(SchemaKind.Callback, method.Name))
             );
@@ -258,7 +258,7 @@ internal sealed class SchemaBuilder
             ],
         };
 
-        SchemaLine DescribeMember(Member member, (string Step, Codec Codec) child) =>
+        SchemaLine DescribeMember(TypeMember member, (string Step, Codec Codec) child) =>
             new(SchemaKind.Member, member.StoredName)
             {
                 Name = member.Declared,

@@ -10,7 +10,10 @@ internal sealed class StoredAsArrayAttribute : Attribute;
 /// <summary>Stores the fields of a record as an array, because their names would take half of its bytes and time.</summary>
 internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
 {
-    private readonly MemberSet<T> _members = new(Member.Of(typeof(T), static owner => owner == typeof(object)), codecs);
+    private readonly MemberSet<T> _members = new(
+        TypeMember.Of(typeof(T), static owner => owner == typeof(object)),
+        codecs
+    );
 
     public override IEnumerable<(string Step, Codec Codec)> Children => _members.Children;
 

@@ -474,7 +474,7 @@ internal sealed class DictionaryCodec<TCollection, TKey, TValue>(Type created, C
             throw Duplicate();
         if (!ServiceState.IsUnicode(name))
             throw new CodecException("has a key that is not valid Unicode, perhaps because a surrogate pair was cut.");
-        encoder.WriteString(encoder.Use is ValueUse.Message or ValueUse.Feed ? Member.Escape(name) : name);
+        encoder.WriteString(encoder.Use is ValueUse.Message or ValueUse.Feed ? TypeMember.Escape(name) : name);
     }
 
     private KeyValuePair<TKey, TValue> ReadEntry(ref ValueDecoder decoder, ScalarCodec<TKey>? keys)

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 /// <remarks>The methods are emitted as IL, because an expression tree cannot assign a read-only field.</remarks>
 /// <param name="codecs">The codec of each member. The array is argument 0 of every method.</param>
-internal sealed class FieldAccessors<T>(Member[] members, Codec[] codecs)
+internal sealed class FieldAccessors<T>(TypeMember[] members, Codec[] codecs)
 {
     public delegate void Writer(ref ValueEncoder encoder, ref T owner, int index);
 

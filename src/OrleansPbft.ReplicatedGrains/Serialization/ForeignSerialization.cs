@@ -54,7 +54,7 @@ internal static class ForeignSerialization
 
     private static IEnumerable<string> HooksOf(Type owner) =>
         owner
-            .GetMethods(Member.Own)
+            .GetMethods(TypeMember.Own)
             .Where(static method => HookAttributes.Any(method.IsDefined))
             .Select(method => $"{TypeNames.Describe(owner)}.{method.Name}")
             .Concat(HookInterfaces.Where(owner.IsAssignableTo).Select(static contract => contract.Name))

@@ -26,12 +26,12 @@ internal sealed class MemberDefaults
         [
             .. parameters
                 .Where(static parameter => !parameter.HasDefaultValue)
-                .Select(static parameter => Member.Normalize(parameter.Name!)),
-            .. type.GetMembers(Member.AnyInstance)
+                .Select(static parameter => TypeMember.Normalize(parameter.Name!)),
+            .. type.GetMembers(TypeMember.AnyInstance)
                 .Where(member =>
                     !setsRequired && member is not Type && member.IsDefined(typeof(RequiredMemberAttribute))
                 )
-                .Select(static member => Member.Normalize(member.Name)),
+                .Select(static member => TypeMember.Normalize(member.Name)),
         ];
     }
 
@@ -40,14 +40,15 @@ internal sealed class MemberDefaults
     {
         if (type.IsAbstract)
             return null;
-        var constructor = type.GetConstructor(Member.AnyInstance, []) ?? PositionalRecord.FindPlainConstructor(type);
-        return constructor is not null || (type.IsValueType && type.GetConstructors(Member.AnyInstance) is [])
+        var constructor = type.GetConstructor(TypeMember.AnyInstance, [])
+            ?? PositionalRecord.FindPlainConstructor(type);
+        return constructor is not null || (type.IsValueType && type.GetConstructors(TypeMember.AnyInstance) is [])
             ? new(type, constructor)
             : null;
     }
 
     /// <summary>False for a <c>required</c> member, and for a record's parameter without a default value.</summary>
-    public bool Has(Member member) => !_required.Contains(member.Declared);
+    public bool Has(TypeMember member) => !_required.Contains(member.Declared);
 
     public T Create<T>() => _constructor is null ? default! : (T)_constructor.Invoke(_arguments.AsSpan());
 }

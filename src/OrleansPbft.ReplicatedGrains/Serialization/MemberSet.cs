@@ -23,7 +23,7 @@ internal abstract class MemberSet
     private readonly byte[][]?[] _keys = new byte[Enum.GetValues<ValueUse>().Length][][];
 
     /// <param name="retired">The names of members that are skipped.</param>
-    protected MemberSet(IEnumerable<Member> members, Codecs codecs, IEnumerable<string>? retired = null)
+    protected MemberSet(IEnumerable<TypeMember> members, Codecs codecs, IEnumerable<string>? retired = null)
     {
         Retired = [.. (retired ?? []).Distinct().Order(StringComparer.Ordinal)];
         Members = [.. members];
@@ -45,7 +45,7 @@ internal abstract class MemberSet
         }
     }
 
-    public Member[] Members { get; }
+    public TypeMember[] Members { get; }
 
     public string[] Retired { get; }
 
@@ -112,13 +112,13 @@ internal abstract class MemberSet
     }
 
     /// <summary>Maps a name to a member. Returns the other member that has this name already, if any.</summary>
-    private Member? Register(string name, int index) =>
+    private TypeMember? Register(string name, int index) =>
         _indexes.TryAdd(name, index) || _indexes[name] == index ? null : Members[_indexes[name]];
 }
 
 /// <summary>Writes, reads and copies fields as the entries of a map. No getter or setter runs.</summary>
 /// <typeparam name="T">The type that has the fields, or a base type.</typeparam>
-internal sealed class MemberSet<T>(IEnumerable<Member> members, Codecs codecs, IEnumerable<string>? retired = null)
+internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codecs, IEnumerable<string>? retired = null)
     : MemberSet(members, codecs, retired)
 {
     public FieldAccessors<T> Access => field ??= new(Members, FieldCodecs);

@@ -3,7 +3,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Counts by name the members that values lack, and that therefore get their defaults.</summary>
 internal sealed class MissingMembers
 {
-    private readonly Dictionary<Member, (long Count, string FirstKey)> _missing = new(
+    private readonly Dictionary<TypeMember, (long Count, string FirstKey)> _missing = new(
         ReferenceEqualityComparer.Instance
     );
 
@@ -13,7 +13,7 @@ internal sealed class MissingMembers
     public bool IsEmpty => _missing.Count == 0;
 
     /// <param name="isRead">Which members an object has; null if it has none.</param>
-    public void Add(Member[] members, bool[]? isRead)
+    public void Add(TypeMember[] members, bool[]? isRead)
     {
         foreach (var member in members.Where((_, index) => isRead?[index] != true))
         {
@@ -22,7 +22,7 @@ internal sealed class MissingMembers
         }
     }
 
-    public bool Contains(Member member) => _missing.ContainsKey(member);
+    public bool Contains(TypeMember member) => _missing.ContainsKey(member);
 
     /// <summary>Returns one sentence for each member.</summary>
     public string[] Describe() =>
@@ -32,7 +32,7 @@ internal sealed class MissingMembers
                 .Order(StringComparer.Ordinal),
         ];
 
-    private static string Describe(Member member, long count, string firstKey) =>
+    private static string Describe(TypeMember member, long count, string firstKey) =>
         FormattableString.Invariant(
             $"{TypeNames.Describe(member.Field.DeclaringType!)}.{member.Name} is missing {count:N0} time{(count == 1 ? "" : "s")}, first in {firstKey}."
         );

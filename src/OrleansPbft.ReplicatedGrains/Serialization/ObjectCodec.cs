@@ -42,11 +42,11 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     public ObjectCodec(Codecs codecs, Type[]? bases)
     {
         var type = Type;
-        var all = Member.Of(type, static owner => owner == typeof(object)).ToArray();
+        var all = TypeMember.Of(type, static owner => owner == typeof(object)).ToArray();
         _members = new(
             all.Where(static member => !member.IsIgnored),
             codecs,
-            Member.RetiredBy(type, static owner => owner == typeof(object))
+            TypeMember.RetiredBy(type, static owner => owner == typeof(object))
         );
         _hasIgnored = all.Any(static member => member.IsIgnored);
         _isAbstract = type.IsAbstract;

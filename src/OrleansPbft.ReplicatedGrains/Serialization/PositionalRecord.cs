@@ -15,13 +15,13 @@ internal static class PositionalRecord
 {
     /// <summary>Returns null if the type is no positional record, or if its constructor is not plain.</summary>
     public static ConstructorInfo? FindPlainConstructor(Type type) =>
-        Array.Find(type.GetMethods(Member.Own), static method =>
+        Array.Find(type.GetMethods(TypeMember.Own), static method =>
             method.Name == "Deconstruct" && method.IsDefined(typeof(CompilerGeneratedAttribute))
         )
             is { } deconstruct
         && Array.ConvertAll(deconstruct.GetParameters(), static output => output.ParameterType.GetElementType()!)
             is var types
-        && type.GetConstructor(Member.AnyInstance, types) is { } constructor
+        && type.GetConstructor(TypeMember.AnyInstance, types) is { } constructor
         && IsPlain(constructor)
             ? constructor
             : null;
@@ -55,7 +55,7 @@ internal static class PositionalRecord
         {
             FieldInfo field => depth == 1
                 && field.DeclaringType == type
-                && Member.Normalize(field.Name) == Member.Normalize(parameter),
+                && TypeMember.Normalize(field.Name) == TypeMember.Normalize(parameter),
             ConstructorInfo inherited => inherited.Equals(FindPlainConstructor(type.BaseType!))
                 && inherited.GetParameters().ElementAtOrDefault(^depth)?.Name == parameter,
             _ => false,

@@ -70,16 +70,16 @@ internal sealed class ArgumentShape
     }
 
     /// <summary>Only running an initializer would tell its value. So it is assumed to be null, zero or empty.</summary>
-    private static byte[][] DefaultsOf(Type owner, Member member, Codec codec)
+    private static byte[][] DefaultsOf(Type owner, TypeMember member, Codec codec)
     {
         var parameter = owner
-            .GetConstructors(Member.AnyInstance)
+            .GetConstructors(TypeMember.AnyInstance)
             .OrderBy(static constructor => constructor.MetadataToken)
             .SelectMany(static constructor => constructor.GetParameters())
             .FirstOrDefault(parameter =>
                 parameter.HasDefaultValue
                 && parameter.ParameterType == codec.Type
-                && Member.Normalize(parameter.Name!) == member.Declared
+                && TypeMember.Normalize(parameter.Name!) == member.Declared
             );
         return
             parameter is null

@@ -4,8 +4,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Logs which grain records (the stored fields and states of one grain) and collection entries each transaction has
-/// changed, for the classes that allow <see cref="GrainData.Changes"/>.
+/// The <em>change feed</em>: logs which <see cref="GrainRecord"/>s and collection entries each transaction has changed,
+/// for the classes that allow <see cref="GrainData.Changes"/>.
 /// </summary>
 /// <remarks>
 /// The feed stores only the keys, so its cost does not depend on the size of a value. A reader receives the current

@@ -5,8 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Describes a non-empty durable collection in the grain's record, the map that is stored for the grain. The
-/// collection's entries are stored under separate keys. The header is stored as <c>[id, count, head]</c>.
+/// Describes a non-empty durable collection in the <see cref="GrainRecord"/>. The collection's entries are stored under
+/// separate keys. The header is stored as <c>[id, count, head]</c>.
 /// </summary>
 /// <param name="Id">
 /// The value of the replicated state's write counter at which the collection got its first entry. The id is part of the

@@ -3,8 +3,8 @@ using System.Globalization;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// What an entry of the <see cref="ChangeFeed"/> refers to: a grain's record (its fields and states), an entry of a
-/// durable collection, or a whole collection that was cleared.
+/// What an entry of the <see cref="ChangeFeed"/> refers to: a grain's record, an entry of a durable collection, or a
+/// whole collection that was cleared.
 /// </summary>
 /// <param name="Text">
 /// The key of the record or entry in the replicated state. For a cleared collection, the key prefix of its entries

@@ -22,10 +22,7 @@ internal sealed record FeedSource(GrainClass Grain, GrainFacet? Facet)
         location.Grain.Name == Grain.Name && location.Collection == Collection;
 }
 
-/// <summary>
-/// Answers one call of a projection, which copies grain data into a database and follows the <see cref="ChangeFeed"/>
-/// (ADR 0069).
-/// </summary>
+/// <summary>Answers one call of a projection that follows the <see cref="ChangeFeed"/> (ADR 0069).</summary>
 /// <param name="sources">The data that the caller wants, and may read.</param>
 internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sources)
 {

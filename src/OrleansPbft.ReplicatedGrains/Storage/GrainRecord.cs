@@ -4,9 +4,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The map that the replicated state stores for one grain, under a key such as <c>Account/alice</c>. Its
-/// members are the grain's fields, its persistent states, and a <see cref="CollectionHeader"/> for each collection,
-/// whose elements are stored separately. A grain exists if it has a record.
+/// A grain's <em>record</em>: the map that the replicated state stores for one grain, under a key such as
+/// <c>Account/alice</c>. Its members are the grain's fields, its persistent states, and a
+/// <see cref="CollectionHeader"/> for each collection, whose elements are stored separately. A grain exists if it has a
+/// record.
 /// </summary>
 internal sealed class GrainRecord
 {

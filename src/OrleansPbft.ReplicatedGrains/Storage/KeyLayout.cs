@@ -105,7 +105,7 @@ internal sealed class KeyLayout
             ? [whole]
             : fields.SelectMany(member =>
             {
-                var part = whole with { Name = Member.Normalize(member.Name), Codec = codecs.Of(member.FieldType) };
+                var part = whole with { Name = TypeMember.Normalize(member.Name), Codec = codecs.Of(member.FieldType) };
                 // The last field of a long tuple holds further elements of the same tuple.
                 var isRest = part.Name == "rest" && TypeNames.IsOfPlatform(whole.Codec.Type);
                 var end = member == fields[^1] ? terminator + whole.End : terminator;

@@ -106,13 +106,13 @@ internal static class OrderedKey
     private static bool IsComparedByFields(Type type) =>
         type.IsSealed
         && type.GetMethod(nameof(Equals), [type])?.IsDefined(typeof(CompilerGeneratedAttribute)) == true
-        && Member
+        && TypeMember
             .Of(type, static owner => owner == typeof(object))
             .All(member => !member.IsIgnored && (type.IsValueType || member.Field.IsInitOnly));
 
     private static FieldInfo[] PartsOf(Type record) =>
         Parts.GetValue(record, static type =>
-            [.. Member.Of(type, static owner => owner == typeof(object)).Select(static member => member.Field)]
+            [.. TypeMember.Of(type, static owner => owner == typeof(object)).Select(static member => member.Field)]
         );
 
     private static string JoinFields(object record, FieldInfo[] fields) =>

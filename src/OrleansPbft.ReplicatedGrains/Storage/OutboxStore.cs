@@ -6,10 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// The current members of the cluster, which are the organisations that run the replicas. Through the outbox, grains
-/// ask members to call external systems.
-/// </summary>
+/// <summary>The current members of the cluster, to which grains can send outbox requests.</summary>
 /// <param name="Keys">
 /// The public keys that verify the members' votes and outbox answers. Empty in unit tests of grains, which do not check
 /// the signatures of answers.
@@ -21,7 +18,7 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
     /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
     public ImmutableArray<ClientId> Clients { get; init; } = [];
 
-    /// <summary>The member name of a replica in a local cluster, which runs all replicas in one process.</summary>
+    /// <summary>The member name of a replica in a local cluster.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 
     /// <summary>The bytes that a member signs to authenticate its answer.</summary>
@@ -47,9 +44,7 @@ internal sealed record StoredAnswer(string Member, OutboxStatus Status, Payload 
 /// <param name="Waiting">The members that have not answered.</param>
 /// <param name="Needed">How many equal answers decide the request: 1, or f + 1 if all members were asked.</param>
 /// <param name="Sent">When the grain sent the request, in the unit of <paramref name="Deadline"/>.</param>
-/// <param name="Deadline">
-/// When the request expires, in microseconds of the time that the replicas agree on; null for never.
-/// </param>
+/// <param name="Deadline">When the request expires, in microseconds of agreed time; null for never.</param>
 /// <param name="Origin">The <see cref="ScheduledWork.Origin"/> of the callback.</param>
 internal sealed record OutboxRequest(
     Guid Id,

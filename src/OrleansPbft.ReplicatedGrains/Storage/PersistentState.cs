@@ -69,7 +69,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     /// <summary>As in Orleans, a class without a parameterless constructor begins with zeroed fields.</summary>
     private object? CreateDefault()
     {
-        if (typeof(TState).GetConstructor(Member.AnyInstance, []) is { } constructor && !typeof(TState).IsAbstract)
+        if (typeof(TState).GetConstructor(TypeMember.AnyInstance, []) is { } constructor && !typeof(TState).IsAbstract)
             return constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null);
         return facet.Codec is IObjectCodec { Type.IsAbstract: false }
             ? RuntimeHelpers.GetUninitializedObject(typeof(TState))

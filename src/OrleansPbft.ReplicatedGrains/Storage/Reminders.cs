@@ -7,10 +7,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// A grain call that is stored to run later, as a transaction of its own. Times are in agreed time: the replicated
-/// clock, which follows the timestamps of the ordered batches.
-/// </summary>
+/// <summary>A grain call that is stored to run later, as a transaction of its own.</summary>
 /// <param name="Grain">The name of the grain's interface.</param>
 /// <param name="Name">The name of the reminder, or of the method.</param>
 /// <param name="Due">When it is due, in microseconds of agreed time.</param>
@@ -217,12 +214,12 @@ internal sealed record StreamItem(
 }
 
 /// <summary>
-/// The outcome of a grain's request to an external system (<see cref="GrainOutbox"/>), on its way back to the grain.
-/// The callback is retried until it succeeds.
+/// The result of a request of the <see cref="GrainOutbox"/>, on its way back to the grain. The callback is retried
+/// until it succeeds.
 /// </summary>
 /// <param name="Name">The name of the grain's method.</param>
 /// <param name="Answers">
-/// The equal answers that decided the request; empty if it expired or the answering organisations disagreed.
+/// The equal answers that decided the request; empty if it expired or the members disagreed.
 /// </param>
 internal sealed record OutboxCallback(
     string Grain,

@@ -42,9 +42,9 @@ internal sealed class StateView(GrainTransaction transaction, string call)
             {
                 var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
                 if (facet is { IsCollection: true })
-                    members.Add((Member.Escape(facet.Name), Summarize(bytes)));
+                    members.Add((TypeMember.Escape(facet.Name), Summarize(bytes)));
                 else if (facet is not null || name == GrainRecord.Fields)
-                    members.Add((Member.Escape(name), Convert(new(grain, facet), path, bytes)));
+                    members.Add((TypeMember.Escape(name), Convert(new(grain, facet), path, bytes)));
             }
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))

@@ -63,8 +63,8 @@ internal sealed class StoredStateCheck(
         var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
         foreach (var (grain, conflicts) in schemas.FindConflicts())
             losses.Add(grain, conflicts);
-        // A grain's record holds its fields and states. All other data, such as entries, has keys that begin with a
-        // tilde. Names that begin outside of ASCII come after those.
+        // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
+        // outside of ASCII come after those.
         var records = values
             .RangeBytes("")
             .TakeWhile(static entry => entry.Key is not [>= '~', ..])

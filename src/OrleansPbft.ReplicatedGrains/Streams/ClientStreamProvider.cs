@@ -8,8 +8,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Lets clients and ordinary (not replicated) Orleans grains subscribe to the streams on which replicated grains
-/// publish.
+/// Lets clients and ordinary Orleans grains subscribe to the streams on which replicated grains publish.
 /// </summary>
 /// <param name="connect">Gets the client that signs the reads.</param>
 /// <param name="services">The services of a silo or an Orleans client; null for a client without Orleans.</param>

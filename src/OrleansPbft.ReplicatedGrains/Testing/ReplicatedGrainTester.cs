@@ -68,8 +68,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     public ClientId Client { get; set; } = new(1);
 
     /// <summary>
-    /// The names of the simulated members (the organisations that run the replicas), to which grains can send requests
-    /// through their <see cref="GrainOutbox"/>. The default is <c>replica-0</c> to <c>replica-3</c>.
+    /// The names of the simulated members, to which grains can send requests through their <see cref="GrainOutbox"/>.
+    /// The default is <c>replica-0</c> to <c>replica-3</c>.
     /// </summary>
     public IReadOnlyList<string> Members { get; set; } = [.. Enumerable.Range(0, 4).Select(MemberKeys.LocalName)];
 
@@ -377,7 +377,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             var first = outcomes[0];
             difference = outcomes.Select(other => Compare(first, other, isOrdered)).OfType<string>().FirstOrDefault()
                 is { } detail
-                ? $"Two replicas would disagree on {_first.LastCall ?? GrainCall.NameIn(call)}: {detail}. See docs/guides/determinism.md."
+                ? $"Two replicas would disagree on {_first.LastCall ?? GrainCall.NameIn(call)}: {detail}. See 'pbft docs determinism'."
                 : null;
             if (isOrdered)
             {

@@ -24,7 +24,7 @@ internal sealed class TestProcess : IDisposable
     [UnconditionalSuppressMessage("SingleFile", "IL3000", Justification = "Only test programs run this code.")]
     public TestProcess(Type[] grains, Action<IServiceCollection>? addServices)
     {
-        if (addServices?.Target?.GetType().GetFields(Member.AnyInstance).Length > 0)
+        if (addServices?.Target?.GetType().GetFields(TypeMember.AnyInstance).Length > 0)
             throw new ArgumentException(
                 "Another process cannot run a lambda that captures something. Make it static.",
                 nameof(addServices)
@@ -77,7 +77,7 @@ internal sealed class TestProcess : IDisposable
             var owner = Type.GetType(setup.ServicesClass, throwOnError: true)!;
             var method = owner.GetMethod(
                 setup.ServicesMethod!,
-                BindingFlags.Static | Member.AnyInstance,
+                BindingFlags.Static | TypeMember.AnyInstance,
                 [typeof(IServiceCollection)]
             )!;
             method.Invoke(method.IsStatic ? null : Activator.CreateInstance(owner, nonPublic: true), [services]);

@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>An operation for the replicas of a <c>ReplicatedGrainTester</c>, which runs grains in unit tests.</summary>
+/// <summary>An operation for the replicas of a <c>ReplicatedGrainTester</c>.</summary>
 /// <param name="Microseconds">The time that the grains see, in microseconds since the Unix epoch.</param>
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
 /// <param name="Import">The lines of an export that replace the state first; null for none.</param>

@@ -19,10 +19,7 @@ internal sealed class ClientSigner
     /// <summary>Makes a signer for one client of one cluster.</summary>
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
-    /// <param name="sessions">
-    /// The client's session keys, the short-lived Diffie-Hellman keys from which its MAC keys are derived; null to
-    /// leave out the MACs.
-    /// </param>
+    /// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
     public ClientSigner(
         ClusterId cluster,
         KeyPair keyPair,
@@ -41,14 +38,11 @@ internal sealed class ClientSigner
 
     public ClientId Client { get; }
 
-    /// <summary>How many bytes the MACs take in each envelope (encoded message).</summary>
+    /// <summary>How many bytes the MACs take in each envelope.</summary>
     public int AuthenticatorBytes => _sessions is null ? 0 : EnvelopeEncoding.AuthenticatorBytes(_limits.Replicas);
 
     /// <summary>Authenticates a request of one or more operations.</summary>
-    /// <param name="number">
-    /// The request's number, 1 or more, in its session. That session is a series of the client's requests, and is
-    /// unrelated to the session keys.
-    /// </param>
+    /// <param name="number">The request's number, 1 or more, in its session.</param>
     /// <param name="operations">
     /// From 1 to <see cref="WireLimits.MaxOperationsPerRequest"/> operations. They are copied.
     /// </param>

@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Turns received envelopes (encoded messages with a signature or MAC) into state machine inputs with a proven sender,
-/// or says why not. Thread-safe. Never throws.
+/// Turns received envelopes into state machine inputs with a proven sender, or says why not. Thread-safe. Never throws.
 /// </summary>
 /// <remarks>
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
@@ -16,8 +15,7 @@ namespace OrleansPbft.Security;
 /// <param name="signatures">Shared by all verifiers of a process.</param>
 /// <param name="access">The clients that are allowed; by default all.</param>
 /// <param name="sessions">
-/// The session keys (short-lived Diffie-Hellman keys, from which MAC keys are derived) of the replica or client that
-/// verifies. Without them no MAC can be checked.
+/// The session keys of the replica or client that verifies. Without them no MAC can be checked.
 /// </param>
 internal sealed class EnvelopeVerifier(
     Membership membership,
@@ -74,10 +72,7 @@ internal sealed class EnvelopeVerifier(
 
     /// <summary>Verifies one envelope and adds what it says to <paramref name="inputs"/>. If the envelope
     /// is refused, adds nothing and returns the reason.</summary>
-    /// <remarks>
-    /// A PACK, which carries several messages under one MAC, adds several inputs. A SESSION-KEY, which announces a
-    /// party's session key, adds none, because it is handled here.
-    /// </remarks>
+    /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
         var reason = EnvelopeFrame.TryRead(envelope, Limits, out var frame);
@@ -267,9 +262,8 @@ internal sealed class EnvelopeVerifier(
 
     private RejectReason VerifyReplica(in EnvelopeFrame frame)
     {
-        // The authenticated bytes include the id of the epoch, the period with one cluster configuration. Views restart
-        // in each epoch, so without this check a vote could be replayed in another epoch, or in another cluster that
-        // uses the same key.
+        // The authenticated bytes include the id of the epoch. Views restart in each epoch, so without this check a
+        // vote could be replayed in another epoch, or in another cluster that uses the same key.
         if (frame.Cluster != membership.Id)
             return RejectReason.WrongCluster;
         if (frame.IsFromClient)

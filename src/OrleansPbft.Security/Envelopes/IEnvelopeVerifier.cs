@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Turns received envelopes (encoded messages with a signature or MAC) into state machine inputs. Real replicas and
-/// clients use <see cref="EnvelopeVerifier"/>, most simulations a cheaper implementation.
+/// Turns received envelopes into state machine inputs. Real replicas and clients use <see cref="EnvelopeVerifier"/>,
+/// most simulations a cheaper implementation.
 /// </summary>
 internal interface IEnvelopeVerifier
 {

@@ -2,10 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// Authenticates and sends the messages of a correct replica. Messages travel in envelopes, each with one signature or
-/// MAC. One caller at a time.
-/// </summary>
+/// <summary>Authenticates and sends the messages of a correct replica. One caller at a time.</summary>
 /// <remarks>Processes use <see cref="OutgoingEnvelopes"/>, most simulations a cheaper implementation.</remarks>
 internal interface IOutgoingEnvelopes
 {

@@ -5,11 +5,9 @@ namespace OrleansPbft.Security;
 
 /// <summary>Authenticates everything that a correct replica sends. One caller at a time.</summary>
 /// <remarks>
-/// An envelope is the unit that is sent: encoded bytes with one signature or MAC. Messages that are never shown to a
-/// third party need only a MAC, and are buffered until <see cref="Flush()"/>. The buffered messages for one receiver,
-/// called a pack, then leave in one envelope. Each receiver gets all messages in the order in which they were sent. MAC
-/// keys are derived from session keys (short-lived Diffie-Hellman keys), so a receiver whose session key is unknown
-/// gets signatures instead.
+/// Messages that are never shown to a third party need only a MAC, and are buffered until <see cref="Flush()"/>. The
+/// buffered messages for one receiver then leave in one envelope, an <see cref="OutgoingPack"/>. Each receiver gets all
+/// messages in the order in which they were sent. A receiver whose session key is unknown gets signatures instead.
 /// </remarks>
 /// <param name="signer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>

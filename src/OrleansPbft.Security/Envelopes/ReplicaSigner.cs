@@ -16,8 +16,6 @@ internal sealed class ReplicaSigner(
 {
     private readonly EnvelopeSigner _signer = new(keyPair, signatures);
 
-    public ClusterId Cluster => cluster;
-
     public ReplicaId Replica => replica;
 
     public byte[] Sign(in Vote vote)
@@ -30,8 +28,8 @@ internal sealed class ReplicaSigner(
     }
 
     /// <summary>
-    /// Encodes and signs a message to peers, and returns the bytes to send (the envelope). A batch in the message
-    /// follows the signature. Nested messages of this replica, such as its VIEW-CHANGE in a NEW-VIEW, are signed first.
+    /// Encodes and signs a message to peers, and returns the envelope. A batch in the message follows the signature.
+    /// Nested messages of this replica, such as its VIEW-CHANGE in a NEW-VIEW, are signed first.
     /// </summary>
     public byte[] Sign(IPeerMessage message)
     {

@@ -1,15 +1,9 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// The names of the files in the folder that each member or client of a federation has. A federation is a cluster in
-/// which each organisation, or member, runs one replica in its own silo.
-/// </summary>
+/// <summary>The names of the files in the folder that each member or client of a federation has.</summary>
 internal static class ConfigFolder
 {
-    /// <summary>
-    /// The cluster's first configuration, and a certificate for each later change of the configuration. The file is not
-    /// secret.
-    /// </summary>
+    /// <summary>The cluster file, which is not secret.</summary>
     public const string Cluster = "cluster.json";
 
     /// <summary>A member's name, address and first public keys. Public.</summary>
@@ -24,9 +18,8 @@ internal static class ConfigFolder
     public const string IdentityKey = "identity.pem";
 
     /// <summary>
-    /// The private key with which a replica signs protocol messages. It is kept in the directory of the journal, the
-    /// write-ahead log that records the replica's votes. So a replica that loses its journal also loses the key, and
-    /// cannot contradict its forgotten votes.
+    /// The voting key, which is kept in the directory of the journal. So a replica that loses its journal also loses
+    /// the key, and cannot contradict its forgotten votes.
     /// </summary>
     public const string VotingKey = "voting.pem";
 
@@ -48,8 +41,8 @@ internal static class ConfigFolder
     public const string NextProgram = "program.next.json";
 
     /// <summary>
-    /// The first state of a cluster that was founded from a backup or from journals. The file lies beside the journal
-    /// until the state is imported.
+    /// The first state of a cluster that was founded from a backup file or from journals. The file lies beside the
+    /// journal until the state is imported.
     /// </summary>
     public const string RecoveredState = "recovered.pbft";
 

@@ -4,9 +4,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The clients whose messages this replica accepts on arrival. A cluster is either open to every key, or has a list of
-/// allowed clients (the access list) in its replicated state. This filter may briefly lag behind that list. That is
-/// safe, because only the replicated list decides which requests are executed.
+/// The clients whose messages this replica accepts on arrival. A cluster is either open to every key, or has an access
+/// list in its replicated state. This filter may briefly lag behind that list. That is safe, because only the
+/// replicated list decides which requests are executed.
 /// </summary>
 internal sealed class ClientAccess
 {

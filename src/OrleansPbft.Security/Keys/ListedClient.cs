@@ -1,5 +1,8 @@
 namespace OrleansPbft.Security;
 
-/// <summary>A client that a cluster's configuration names.</summary>
+/// <summary>
+/// A <em>permanent client</em>, which a cluster's configuration names. It may always use the cluster, and may allow
+/// other clients.
+/// </summary>
 /// <param name="Name">Its name for people: 1 to 64 letters, digits, dots, dashes and underscores.</param>
 internal readonly record struct ListedClient(PublicKey Key, string Name);

@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The public keys of the n replicas of one epoch (a period with one cluster configuration), in the order of their ids.
-/// The epoch's id is computed from them.
+/// The public keys of the n replicas of one epoch, in the order of their ids. The epoch's id is computed from them.
 /// </summary>
 internal sealed class Membership
 {

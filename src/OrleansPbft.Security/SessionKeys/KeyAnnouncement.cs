@@ -3,9 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The body of a SESSION-KEY, the message with which a replica or client announces a short-lived Diffie-Hellman key for
-/// deriving MAC keys. Encoded: generation (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The signed envelope names
-/// the sender.
+/// The body of a SESSION-KEY, the message with which a replica or client announces its session key. Encoded: generation
+/// (i64) ‖ key (64 bytes) ‖ to (16 bytes) ‖ asks (u8). The signed envelope names the sender.
 /// </summary>
 /// <param name="Generation">1 or more. Of one sender's keys, the one with the higher generation is newer.</param>
 /// <param name="Key">The public half of the Diffie-Hellman key.</param>

@@ -3,8 +3,8 @@ using System.Security.Cryptography;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// A session key (a short-lived Diffie-Hellman key) of this replica or client, with the MAC keys that were derived from
-/// it. Disposing it zeroes them all. Not thread-safe.
+/// A session key of this replica or client, with the MAC keys that were derived from it. Disposing it zeroes them all.
+/// Not thread-safe.
 /// </summary>
 internal sealed class OwnSessionKey : IDisposable
 {
@@ -41,9 +41,6 @@ internal sealed class OwnSessionKey : IDisposable
     public byte[]? Announcement { get; set; }
 
     public byte[]? AnnouncementWithRequest { get; set; }
-
-    /// <summary>How many pairs of MAC keys were derived from this key and are still kept.</summary>
-    public int Pairs => _pairs.Count;
 
     /// <summary>
     /// Finds the MAC keys that were derived from this key and a party's session key. Returns false if they were not

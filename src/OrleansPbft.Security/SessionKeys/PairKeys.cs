@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The two MAC keys, one for each direction, that two parties derive from the Diffie-Hellman keys which they have
-/// announced to each other.
+/// The two MAC keys, one for each direction, that two parties derive from the session keys that they have announced to
+/// each other.
 /// </summary>
 internal sealed class PairKeys
 {
@@ -13,7 +13,7 @@ internal sealed class PairKeys
 
     /// <summary>
     /// Derives the keys with HKDF-SHA256 from the Diffie-Hellman secret. The derivation includes the cluster's id, and
-    /// each party's id, public key and key generation (version number), so the keys are useless in any other context.
+    /// each party's id, public key and key generation, so the keys are useless in any other context.
     /// </summary>
     public PairKeys(
         ClusterId cluster,

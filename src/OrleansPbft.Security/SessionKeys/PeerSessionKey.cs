@@ -1,9 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// A session key that another replica or client has announced: a short-lived Diffie-Hellman public key, from which MAC
-/// keys are derived. Of one party's keys, the newer key has the higher generation.
-/// </summary>
+/// <summary>A session key that another replica or client has announced.</summary>
 /// <param name="envelope">
 /// The signed announcement as received. If the sender later announces a lower generation, this envelope is sent back to
 /// it as proof of the higher generation.

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// Options for session keys, the short-lived Diffie-Hellman keys from which MAC keys are derived. Each replica and
-/// client may use different options.
-/// </summary>
+/// <summary>Options for session keys. Each replica and client may use different options.</summary>
 internal sealed record SessionKeyOptions
 {
     /// <summary>How long a session key is used before a new one replaces it.</summary>

@@ -4,9 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The session keys (short-lived Diffie-Hellman keys) that one replica or client holds: its own current and previous
-/// one, those that others announced, and the MAC keys derived from them. Secrets are zeroed when they are dropped. Not
-/// thread-safe.
+/// The session keys that one replica or client holds: its own current and previous one, those that others announced,
+/// and the MAC keys derived from them. Secrets are zeroed when they are dropped. Not thread-safe.
 /// </summary>
 /// <remarks>Times are timestamps of the monotonic clock.</remarks>
 internal sealed class SessionKeyRing : IDisposable
@@ -128,8 +127,8 @@ internal sealed class SessionKeyRing : IDisposable
     }
 
     /// <summary>
-    /// Replaces the current key. The new key's generation (its version number) is higher than both the old generation
-    /// and <paramref name="above"/>.
+    /// Replaces the current key. The new key's generation is higher than both the old generation and
+    /// <paramref name="above"/>.
     /// </summary>
     public void Rotate(long above, long now)
     {

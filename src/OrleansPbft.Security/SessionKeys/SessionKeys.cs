@@ -5,10 +5,10 @@ namespace OrleansPbft.Security;
 
 /// <summary>Makes and checks the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
 /// <remarks>
-/// Each side has a short-lived Diffie-Hellman key, its session key, which <see cref="KeyExchange"/> announces. A number
-/// that grows with each new key, the generation, identifies the key. From two announced keys,
-/// <see cref="SessionKeyRing"/> derives one MAC key for each direction. This class guards both with one lock, and
-/// computes MACs outside it.
+/// Each side has a short-lived Diffie-Hellman key, its <em>session key</em>, which <see cref="KeyExchange"/> announces.
+/// That key is unrelated to a client's sessions. A number that grows with each new key, the <em>generation</em>,
+/// identifies the key. From two announced keys, <see cref="SessionKeyRing"/> derives one MAC key for each direction.
+/// This class guards both with one lock, and computes MACs outside it.
 /// </remarks>
 internal sealed class SessionKeys : IDisposable
 {

@@ -28,10 +28,9 @@ internal sealed class SessionMacKey : IDisposable
     private static ReadOnlySpan<byte> Tag => "OrleansPbft/1 mac\0"u8;
 
     /// <summary>
-    /// Computes the MAC of the signed part of an envelope (an encoded message), which is its header and body. The
-    /// header names cluster, kind and sender. The MAC also covers a domain-separation prefix, the receiver and the
-    /// generations (version numbers) of the two Diffie-Hellman keys behind this key, so it is valid in no other context
-    /// (docs/reference/wire-format.md).
+    /// Computes the MAC of the signed part of an envelope, which is its header and body. The header names cluster, kind
+    /// and sender. The MAC also covers a domain-separation prefix, the receiver and the generations of the two session
+    /// keys behind this key, so it is valid in no other context (docs/reference/wire-format.md).
     /// </summary>
     /// <param name="signed">
     /// The envelope's header and body. For a client's message, the hash of those bytes that the client also signs.

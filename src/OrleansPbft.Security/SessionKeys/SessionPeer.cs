@@ -1,9 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>
-/// The session keys that another replica or client has announced. They are short-lived Diffie-Hellman keys from which
-/// MAC keys are derived, and a newer key has a higher generation. Not thread-safe.
-/// </summary>
+/// <summary>The session keys that another replica or client has announced. Not thread-safe.</summary>
 /// <param name="bucket">Limits how often a new key is accepted.</param>
 internal sealed class SessionPeer(SessionParty party, int maxKeys, TokenBucket bucket)
 {

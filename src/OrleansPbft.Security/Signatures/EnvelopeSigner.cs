@@ -15,8 +15,8 @@ internal sealed class EnvelopeSigner(KeyPair keyPair, SignatureCache? signatures
     }
 
     /// <summary>
-    /// Signs the bytes of an envelope (an encoded message) that are written so far, and appends the
-    /// <see cref="TagType"/> and the signature. Pass another <paramref name="type"/> if MACs will follow.
+    /// Signs the bytes of an envelope that are written so far, and appends the <see cref="TagType"/> and the signature.
+    /// Pass another <paramref name="type"/> if MACs will follow.
     /// </summary>
     /// <returns>The hash that was signed.</returns>
     public Digest Sign(ReadOnlySpan<byte> envelope, ref WireWriter writer, TagType type = TagType.Signature)

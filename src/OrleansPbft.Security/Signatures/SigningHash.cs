@@ -19,9 +19,7 @@ internal static class SigningHash
 
     private static ReadOnlySpan<byte> BatchTag => "OrleansPbft/1 batch signature\0"u8;
 
-    /// <summary>
-    /// The hash that a plain signature signs: it covers the header and body of one envelope (encoded message).
-    /// </summary>
+    /// <summary>The hash that a plain signature signs: it covers the header and body of one envelope.</summary>
     public static Digest OfEnvelope(ReadOnlySpan<byte> signed) => OfTagged(SignatureTag, signed);
 
     /// <summary>

@@ -8,8 +8,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Gives each connection to the client port (the WebSocket endpoint for outside clients) a <see cref="ClientGrain"/>,
-/// which relays its requests. Used when all replicas are in one Orleans cluster.
+/// Gives each connection to the client port a <see cref="ClientGrain"/>, which relays its requests. Used when all
+/// replicas are in one Orleans cluster.
 /// </summary>
 internal sealed record ClientGrainGateway(
     CurrentEpoch Epochs,
@@ -64,8 +64,8 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
     public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
 
     /// <summary>
-    /// From now on, writes the replies for this connection's clients into the mailbox (reply queue) of the given
-    /// activation of the client grain.
+    /// From now on, writes the replies for this connection's clients into the mailbox of the given activation of the
+    /// client grain.
     /// </summary>
     public void CollectRepliesIn(ChannelWriter<ArrivedReply> mailbox) => _mailbox = mailbox;
 

@@ -103,8 +103,8 @@ internal sealed class GatewayTransport(
 
                 foreach (var reply in replies)
                     receiver.OnEnvelope(reply);
-                // Perhaps nobody answers because the cluster has changed its configuration (begun a new epoch), and
-                // rejects requests for the old one. Ask the silo for newer epochs.
+                // Perhaps nobody answers because the cluster has begun a new epoch, and rejects requests for the old
+                // one. Ask the silo for newer epochs.
                 if (((replies.IsEmpty && receiver.IsWaiting) || emptyPolls == MaxEmptyPolls) && follower is not null)
                     await follower.FollowAsync(
                         async (from, stop) =>

@@ -3,8 +3,7 @@ using System.Threading.Channels;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation, whose silos share
-/// no Orleans cluster.
+/// Connects the clients inside a silo with the replicas: by grain calls, or over TLS in a federation.
 /// </summary>
 /// <remarks>
 /// A federation may admit only listed client keys. So all clients inside a federation's silo sign with the client key
@@ -14,18 +13,15 @@ internal interface IClientConnector
 {
     /// <summary>Makes the client of a <see cref="ClientGrain"/>. The grain disposes of the result.</summary>
     /// <param name="key">
-    /// Signs the requests, and is not disposed with the client; null for a new key. Silos that share no Orleans cluster
-    /// (a federation) always sign with their own client key, because the other silos may admit no other key.
+    /// Signs the requests, and is not disposed with the client; null for a new key. The silos of a federation always
+    /// sign with their own client key, because the other silos may admit no other key.
     /// </param>
     /// <param name="mailbox">
     /// The grain's queue for arriving replies. Unused if the transport verifies the replies on a thread of its own.
     /// </param>
     ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox);
 
-    /// <summary>
-    /// Opens a session (a client with its own series of request numbers) for the silo's own use. It lasts as long as
-    /// the silo.
-    /// </summary>
+    /// <summary>Opens a session for the silo's own use. It lasts as long as the silo.</summary>
     /// <param name="name">A name that is unique among the silo's sessions.</param>
     /// <param name="key">Signs the requests; null if any key will do.</param>
     IPbftClient OpenSession(string name, KeyPair? key = null);

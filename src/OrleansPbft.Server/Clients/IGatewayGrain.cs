@@ -19,10 +19,7 @@ internal interface IGatewayGrain : IGrainWithIntegerKey
     [Alias("Describe")]
     Task<string> Describe();
 
-    /// <summary>
-    /// Gets the certificates that prove the cluster's configuration changes, from the given epoch (configuration
-    /// number) on, as <c>GET /v1/epochs</c> does.
-    /// </summary>
+    /// <summary>Gets the epoch certificates from the given epoch on, as <c>GET /v1/epochs</c> does.</summary>
     [Alias("GetEpochs")]
     Task<byte[]> GetEpochs(long from);
 

@@ -14,8 +14,8 @@ namespace OrleansPbft.Server;
 internal sealed class ReplyMonitor(CurrentEpoch epochs, ILogger<ReplyMonitor> log) : IClientObserver
 {
     /// <summary>
-    /// Reads the replies in an envelope (encoded, authenticated messages) on its way to a client. Only the client can
-    /// verify the envelope. Unverified replies are acceptable here, because they only lead to a diagnostic event.
+    /// Reads the replies in an envelope on its way to a client. Only the client can verify the envelope. Unverified
+    /// replies are acceptable here, because they only lead to a diagnostic event.
     /// </summary>
     public void OnRouted(ReadOnlyMemory<byte> envelope)
     {

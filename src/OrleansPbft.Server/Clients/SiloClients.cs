@@ -3,8 +3,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The PBFT clients that a silo uses for its own requests to the cluster. Each client has its own session (series of
-/// request numbers), which is opened on first use. Thread-safe.
+/// The PBFT clients that a silo uses for its own requests to the cluster. Each client has its own session, which is
+/// opened on first use. Thread-safe.
 /// </summary>
 internal sealed class SiloClients(
     IClientConnector cluster,
@@ -43,10 +43,7 @@ internal sealed class SiloClients(
     /// <summary>The key with which <see cref="Application"/> signs.</summary>
     public KeyPair ApplicationKey => _setup?.Key ?? callerKey.Keys;
 
-    /// <summary>
-    /// Calls the replicated service that changes the cluster's configuration. Not available if all replicas run in this
-    /// process.
-    /// </summary>
+    /// <summary>Calls the configuration service. Not available in a local cluster.</summary>
     public ConfigurationClient Configuration => _configuration.Value;
 
     /// <summary>Gets a session for a caller of the HTTP API. The sessions take turns, so that signing uses all cores.</summary>

@@ -13,7 +13,7 @@ namespace OrleansPbft.Server;
 /// How many batches the backup lags behind what the cluster had executed when the backup was requested; null if the
 /// cluster did not answer.
 /// </param>
-internal sealed record Backup(
+internal sealed record BackupDownload(
     IEnumerable<ReadOnlyMemory<byte>> Pieces,
     ReplicaHost Replica,
     StateLease Lease,
@@ -49,7 +49,7 @@ internal sealed class BackupSource(
     /// even if that request has failed.
     /// </summary>
     /// <returns>The backup; null if this silo has no replica with a stable state.</returns>
-    public async Task<Backup?> TakeAsync(CancellationToken cancellationToken)
+    public async Task<BackupDownload?> TakeAsync(CancellationToken cancellationToken)
     {
         var wanted = await RequestCheckpointAsync(cancellationToken);
         if (wanted is { } sequence)
@@ -77,7 +77,11 @@ internal sealed class BackupSource(
     /// Writes the bytes of a backup. If the state turns out to be damaged, asks the replica to repair it.
     /// </summary>
     /// <returns>False if the state is damaged. What was written is then incomplete.</returns>
-    public async Task<bool> TryWriteAsync(Backup backup, Stream destination, CancellationToken cancellationToken)
+    public async Task<bool> TryWriteAsync(
+        BackupDownload backup,
+        Stream destination,
+        CancellationToken cancellationToken
+    )
     {
         try
         {

@@ -6,10 +6,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The objects that a silo creates anew for each epoch, which is a period in which the cluster's members, keys and
-/// options are fixed.
-/// </summary>
+/// <summary>The objects that a silo creates anew for each epoch.</summary>
 [SuppressMessage(
     "Design",
     "CA1001:Types that own disposable fields should be disposable",
@@ -35,8 +32,7 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
     public ImmutableArray<ReplicaId> OnOtherSilos { get; } = [.. kind.CallableIn(cluster).Except(cluster.Hosted)];
 
     /// <summary>
-    /// This silo's only replica in this epoch; null if the silo runs no replica, or runs all replicas (a local
-    /// cluster).
+    /// This silo's only replica in this epoch; null if the silo runs no replica, and in a local cluster.
     /// </summary>
     public ReplicaHost? Replica { get; set; }
 

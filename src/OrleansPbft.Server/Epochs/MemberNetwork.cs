@@ -7,9 +7,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// How the silo of one member (organisation) reaches the other members, to follow changes of the cluster's
-/// configuration. Each configuration lasts for one epoch. One subclass uses grain calls within an Orleans cluster, and
-/// the other uses TLS between independent silos.
+/// How the silo of one member reaches the other members, to follow the epochs: by grain calls in an Orleans cluster, or
+/// over TLS in a federation.
 /// </summary>
 /// <remarks>
 /// The asynchronous methods run on the thread pool, because handshakes and signatures would block the calling thread,
@@ -46,10 +45,11 @@ internal abstract class MemberNetwork(SiloClients clients, IHostApplicationLifet
     public Task SubmitAsync(ConfigurationCommand command) =>
         Task.Run(() => clients.Configuration.SubmitAsync(command, _stopping));
 
-    public Task<Proposal[]> ReadProposalsAsync() => Task.Run(() => clients.Configuration.ReadProposalsAsync(_stopping));
+    public Task<ConfigurationProposal[]> ReadProposalsAsync() =>
+        Task.Run(() => clients.Configuration.ReadProposalsAsync(_stopping));
 
     /// <summary>
-    /// Builds the connections of a proposed epoch as a trial, without opening them. Does nothing by default, because
+    /// Builds the connections of a proposed epoch as a dry run, without opening them. Does nothing by default, because
     /// Orleans owns the connections of an Orleans cluster.
     /// </summary>
     public virtual void TryConnections(EpochContext cluster, ReplicaHost replica, X509Certificate2 certificate) { }

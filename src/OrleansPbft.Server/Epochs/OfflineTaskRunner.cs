@@ -8,10 +8,9 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs an <see cref="OfflineTask"/> and then ends the process, if the <c>pbft</c> command-line tool has started this
-/// program for that purpose. The task imports data, rebuilds a state from backups or write-ahead logs, or checks that a
-/// new build can read a state. Such tasks need the application's code. The task runs before the silo opens any port or
-/// its own storage.
+/// Runs an <see cref="OfflineTask"/> and then ends the process, if the console has started this program for that
+/// purpose. The task imports data, rebuilds a state from backups or journals, or checks that a new build can read a
+/// state. Such tasks need the application's code. The task runs before the silo opens any port or its own storage.
 /// </summary>
 internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider provider) : LifecycleService
 {

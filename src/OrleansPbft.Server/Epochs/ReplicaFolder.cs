@@ -13,13 +13,12 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The validated configuration folder of a member (an organisation that runs one replica). It holds the member's keys
-/// and the cluster file, which lists all members and the agreed settings. <c>pbft keys member</c> creates such a
-/// folder.
+/// The validated configuration folder of a member. It holds the member's keys and the cluster file.
+/// <c>pbft keys member</c> creates such a folder.
 /// </summary>
 /// <remarks>
 /// The folder may be read-only, such as a mounted secret. Its cluster file then misses later configuration changes. The
-/// silo keeps an up-to-date copy in the directory of its journal (write-ahead log).
+/// silo keeps an up-to-date copy in the directory of its journal.
 /// </remarks>
 internal sealed class ReplicaFolder : IMemberFolder
 {
@@ -63,10 +62,7 @@ internal sealed class ReplicaFolder : IMemberFolder
     /// <summary>The member's client key, with which the silo signs its own requests.</summary>
     public KeyPair ClientKeys { get; }
 
-    /// <summary>
-    /// The TLS certificate of the identity key, with which the member authenticates itself to peers and clients. It
-    /// includes the private key.
-    /// </summary>
+    /// <summary>The TLS certificate of the member's identity key. It includes the private key.</summary>
     public X509Certificate2 Certificate => _credentials.Certificate;
 
     /// <summary>

@@ -3,10 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// A copy of the cluster file (the signed history of the cluster's members and keys) that all silos of an Orleans
-/// cluster with TLS read and update.
-/// </summary>
+/// <summary>A copy of the cluster file that all silos of an Orleans cluster with TLS read and update.</summary>
 /// <remarks>
 /// Those silos accept connections only from members. So a silo that has missed a change of members or identity keys
 /// cannot ask the other silos, and reads the change from this file. The file need not be trusted, because its

@@ -8,15 +8,12 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Gives a <see cref="PbftNode"/> the disk, the network and the application of its silo. The node runs the replica of
-/// one member (organisation), and replaces it in each new epoch, that is, whenever the cluster's configuration changes.
-/// </summary>
+/// <summary>Gives a <see cref="PbftNode"/> the disk, the network and the application of its silo.</summary>
 internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INodeProvider, IDisposable
 {
     /// <summary>
-    /// How long a stopping primary keeps running after it has resigned (asked for a view change). In this time it votes
-    /// in the view change, and forwards the requests of clients that do not know the new primary yet.
+    /// How long a stopping primary keeps running after it has resigned. In this time it votes in the view change, and
+    /// forwards the requests of clients that do not know the new primary yet.
     /// </summary>
     private static readonly TimeSpan HandoverDelay = TimeSpan.FromMilliseconds(500);
 

@@ -6,9 +6,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Connects the clients inside a silo with all replicas of a federation, whose silos share no Orleans cluster. The
-/// clients share one connection and the silo's client key, and each has its own session (series of request numbers).
-/// Clients from <see cref="OpenSession"/> do not go through a client grain.
+/// Connects the clients inside a silo with all replicas of a federation. The clients share one connection and the
+/// silo's client key, and each has its own session. Clients from <see cref="OpenSession"/> do not go through a client
+/// grain.
 /// </summary>
 internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
 {

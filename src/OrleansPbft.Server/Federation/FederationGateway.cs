@@ -6,16 +6,16 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Connects outside clients directly with this silo's replica, on the replica's thread and without grain calls. Used in
-/// a federation, whose silos share no Orleans cluster.
+/// a federation.
 /// </summary>
 internal sealed record FederationGateway(CurrentEpoch Epochs, SiloNodes Nodes, ReplyRouter Router, NodeThread Thread)
     : ClientGateway(Epochs, Nodes)
 {
     public override SocketPoller Poller => Thread.Poller;
 
-    public override IClientLink Attach(IReplyReceiver replies) => new Link(this, replies);
+    public override IClientLink Attach(IReplyReceiver replies) => new ClientLink(this, replies);
 
-    private sealed class Link(FederationGateway gateway, IReplyReceiver receiver) : IClientLink, IReplySink
+    private sealed class ClientLink(FederationGateway gateway, IReplyReceiver receiver) : IClientLink, IReplySink
     {
         public void Register(ClientId client) => gateway.Router.Register(client, this);
 

@@ -5,8 +5,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A federation: each organisation runs one replica, on a silo that is an Orleans cluster of its own. So no grain call
-/// reaches a peer.
+/// The kind of a federation. Each of its silos is an Orleans cluster of its own, so no grain call reaches a peer.
 /// </summary>
 internal sealed record FederationKind(string Method, ReplicaFolder Folder) : ClusterKind(Method, Folder)
 {

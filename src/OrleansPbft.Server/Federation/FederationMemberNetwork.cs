@@ -7,8 +7,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Reaches the other members of a federation (independent silos with one replica each). Protocol messages use one
-/// long-lived TLS connection to each peer (a link). Queries for status and configuration changes use HTTPS.
+/// Reaches the other members of a federation. Protocol messages use the links. Queries for status and epochs use HTTPS.
 /// </summary>
 internal sealed class FederationMemberNetwork(
     ReplicaFolder folder,

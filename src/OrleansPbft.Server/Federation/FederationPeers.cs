@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Sends a replica's messages in a federation (independent silos with one replica each): to a peer over the TLS
-/// connection (link) to its silo, and to a client over that client's connection to this process.
+/// Sends a replica's messages in a federation: to a peer over its link, and to a client over that client's connection
+/// to this process.
 /// </summary>
 internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) : IPeers
 {

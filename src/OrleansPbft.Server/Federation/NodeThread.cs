@@ -4,10 +4,9 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs a replica on one dedicated thread, in a federation (independent silos with one replica each). The thread lasts
-/// as long as the replica grain's activation holds the lease, which is the exclusive right to run the replica. It waits
-/// for the sockets, reads them, runs the protocol, flushes the journal and sends. So no message has to move between
-/// threads (ADR 0058).
+/// Runs a replica on one dedicated thread, in a federation. The thread lasts as long as the replica grain's activation
+/// holds the <see cref="NodeLease"/>. It waits for the sockets, reads them, runs the protocol, flushes the journal and
+/// sends. So no message has to move between threads (ADR 0058).
 /// </summary>
 internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWorkItem
 {

@@ -4,8 +4,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Passes messages from the peers' TLS connections to this silo's replica. Each change of the cluster's configuration
-/// creates a new replica, new connections and a new instance of this class.
+/// Passes messages from the peers' links to this silo's replica. Each epoch has a new replica, and a new instance of
+/// this class.
 /// </summary>
 /// <remarks>
 /// The messages bypass the replica grain, because a faulty peer could fill a grain's unbounded queue.

@@ -10,8 +10,8 @@ namespace OrleansPbft.Server;
 /// <para>For the HTTP API and for other grains, this grain is the PBFT client. It signs each request, and returns a
 /// result when f + 1 replicas agree on it. <see cref="Core.ClientSession"/> has the rules for counting and
 /// retransmitting.</para>
-/// <para>For an outside client such as the command-line tool, it relays the requests of one connection and passes the
-/// replies on. That client counts the replies itself, because otherwise one faulty silo could deceive it.</para>
+/// <para>For an outside client such as the console, it relays the requests of one connection and passes the replies on.
+/// That client counts the replies itself, because otherwise one faulty silo could deceive it.</para>
 /// <para>A request is identified by a session and a number within that session. Each activation opens sessions of its
 /// own, so a second activation never reuses a request's id.</para>
 /// </remarks>

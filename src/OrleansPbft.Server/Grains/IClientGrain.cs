@@ -34,16 +34,13 @@ internal interface IClientGrain : IGrainWithStringKey
     Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call);
 
     /// <summary>
-    /// Sends a long-polling read, and completes when the read is answered or after 10 s at most. The call must have
-    /// exactly one operation.
+    /// Sends a long poll, and completes when the read is answered or after 10 s at most. The call must have exactly one
+    /// operation.
     /// </summary>
     [Alias("Wait")]
     Task Wait(InProcess<ClientCall> call);
 
-    /// <summary>
-    /// Gets the text of a receipt: a quorum's signed proof that the ledger (the log of executed operations) has an
-    /// entry at this index. The call has no operations.
-    /// </summary>
+    /// <summary>Gets the text of the <see cref="Receipt"/> for a ledger index. The call has no operations.</summary>
     /// <exception cref="PbftException">There is no receipt; the type says why.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     [Alias("GetReceipt")]

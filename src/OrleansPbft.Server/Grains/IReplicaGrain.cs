@@ -5,9 +5,8 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// One replica of the cluster. The grain key numbers the members (organisations) in the order in which they joined. It
-/// equals the replica's id at first, and stays the same when a change of the configuration (a new epoch) renumbers the
-/// replicas.
+/// One replica of the cluster. The grain key numbers the members in the order in which they joined. It equals the
+/// replica's id at first, and stays the same when a new epoch renumbers the replicas.
 /// </summary>
 [Alias("OrleansPbft.IReplicaGrain")]
 internal interface IReplicaGrain : IGrainWithIntegerKey
@@ -16,9 +15,7 @@ internal interface IReplicaGrain : IGrainWithIntegerKey
     [Alias("Start")]
     Task Start();
 
-    /// <summary>
-    /// Delivers an envelope (encoded, authenticated messages) from a peer or a client. Never waits, never fails.
-    /// </summary>
+    /// <summary>Delivers an envelope from a peer or a client. Never waits, never fails.</summary>
     /// <param name="envelope">
     /// The envelope, which the replica verifies. An envelope that fails verification is dropped and counted.
     /// </param>

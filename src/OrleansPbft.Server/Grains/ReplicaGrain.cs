@@ -19,8 +19,8 @@ namespace OrleansPbft.Server;
 /// same log and votes (ADR 0058).</para>
 /// </remarks>
 /// <param name="federationThread">
-/// Only in a federation, whose silos share no Orleans cluster: a thread that runs the replica in place of
-/// <see cref="RunAsync"/>, and also reads the peers' connections.
+/// Only in a federation: a thread that runs the replica in place of <see cref="RunAsync"/>, and also reads the peers'
+/// connections.
 /// </param>
 [Reentrant] // messages must not wait for a query
 [KeepAlive]
@@ -38,8 +38,8 @@ internal sealed class ReplicaGrain(
 ) : Grain, IReplicaGrain, IDisposable
 {
     /// <summary>
-    /// How long the primary first waits for its leader grain, which batches the requests, before resetting that grain's
-    /// state. The time is short, because the replica does nothing else meanwhile.
+    /// How long the primary first waits for its leader grain before resetting that grain's state. The time is short,
+    /// because the replica does nothing else meanwhile.
     /// </summary>
     private static readonly TimeSpan MinLeaderTimeout = TimeSpan.FromSeconds(1);
 
@@ -55,8 +55,8 @@ internal sealed class ReplicaGrain(
     private long Key => this.GetPrimaryKeyLong();
 
     /// <summary>
-    /// The view, the message log and the replicated state. They are replaced in each new epoch, that is, when the
-    /// cluster's configuration changes. Null while this silo runs no replica.
+    /// The view, the message log and the replicated state. They are replaced in each new epoch. Null while this silo
+    /// runs no replica.
     /// </summary>
     private ReplicaHost? Replica => _node.Replica;
 

@@ -6,8 +6,8 @@ namespace OrleansPbft.Server;
 internal sealed class AvailabilityLogger(ILogger log)
 {
     /// <summary>
-    /// How many seconds of reduced availability cause a warning. A start, a peer's restart and a change of the
-    /// cluster's configuration take less time.
+    /// How many seconds of reduced availability cause a warning. A start, a peer's restart and a change of epoch take
+    /// less time.
     /// </summary>
     private const int Grace = 20;
 

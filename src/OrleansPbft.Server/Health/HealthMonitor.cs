@@ -24,7 +24,7 @@ internal sealed class HealthMonitor(
     private readonly AvailabilityLogger _availability = new(log);
     private long _ticks;
 
-    /// <summary>Called once a second if the silo's only replica has halted (stopped for good after an error).</summary>
+    /// <summary>Called once a second if the silo's only replica has halted.</summary>
     public Action? OnHalted { get; set; }
 
     /// <summary>
@@ -50,8 +50,8 @@ internal sealed class HealthMonitor(
             );
 
     /// <summary>
-    /// Reports unhealthy if only a restart can help: this silo's only replica has halted or, in a local cluster (all
-    /// replicas in this process), so many have halted that no quorum remains.
+    /// Reports unhealthy if only a restart can help: this silo's only replica has halted or, in a local cluster, so
+    /// many have halted that no quorum remains.
     /// </summary>
     public HealthCheckResult CheckLiveness()
     {

@@ -6,10 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Sets up the silo of one organisation in a federation, whose silos share no Orleans cluster: one replica, and one TLS
-/// port for peers and clients.
-/// </summary>
+/// <summary>Sets up a member's silo in a federation: one replica, and one TLS port for peers and clients.</summary>
 internal static class FederationSetup
 {
     /// <summary>
@@ -63,8 +60,7 @@ internal static class FederationSetup
 
     /// <summary>
     /// Limits what other organisations can reach. The TLS port offers only the endpoints for peers and clients, this
-    /// replica's status, and the certificates that prove each change of the configuration (each epoch). Everything else
-    /// is for the operator.
+    /// replica's status, and the epoch certificates. Everything else is for the operator.
     /// </summary>
     public static void UseFederation(this WebApplication app, CurrentEpoch epochs)
     {

@@ -5,7 +5,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Adds up all memory that clients and peers can make a silo with one replica use (docs/guides/storage.md, "Memory").
+/// Adds up all memory that clients and peers can make a silo with one replica use (docs/reference/capacity.md).
 /// </summary>
 /// <remarks>
 /// Each part enforces its own limit, and this class reads those limits. A new queue, cache or buffer that others can fill
@@ -14,8 +14,7 @@ namespace OrleansPbft.Server;
 internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, long stateCacheBytes)
 {
     /// <summary>
-    /// The memory of one session (the record of which requests of a client were executed), including its entries in the
-    /// indexes of <see cref="SessionTable"/>.
+    /// The memory of one session, including its entries in the indexes of <see cref="SessionTable"/>.
     /// </summary>
     public const int SessionBytes = 640;
 
@@ -26,8 +25,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private const int RequestBytes = 128;
     private const int OperationBytes = 16;
 
-    // The replicated state has six tables of rows (key-value pairs): sessions, key-value store, grains, ledger, list of
-    // clients and configuration.
+    // The replicated state has six tables of rows: sessions, key-value store, grains, ledger, list of clients and
+    // configuration.
     private const int Tables = 6;
 
     // Estimates of what .NET, Kestrel and OpenSSL take.
@@ -86,9 +85,9 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     private long BatchBytes => new WireLimits(protocol).MaxBatchEncodingBytes + (protocol.MaxBatchSize * RequestBytes);
 
     /// <summary>
-    /// The batches of grain calls that are not ordered yet (drafts): those that wait, and the leader's. Also the draft
-    /// and the outcomes of three trials: the running trial, the previous trial, and the last trial on which the
-    /// replicas differed. Each trial also keeps its changed rows.
+    /// The drafts that wait, and the leader's draft. Also the draft and the outcomes of three trials: the running
+    /// trial, the previous trial, and the last trial on which the replicas differed. Each trial also keeps its changed
+    /// rows.
     /// </summary>
     private long Drafts =>
         ((protocol.Pipeline + 2) * BatchBytes)

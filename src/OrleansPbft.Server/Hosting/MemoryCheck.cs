@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Warns if this silo's process has less memory than its configured limits may require. The check runs at the start,
-/// and whenever the cluster's configuration changes.
+/// and in each new epoch.
 /// </summary>
 internal sealed class MemoryCheck(
     CurrentEpoch epochs,

@@ -6,7 +6,7 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Adds the dashboard, the HTTP API and the client port to an application's silo. The client port is the WebSocket
-/// endpoint for PBFT clients outside the silo, such as the <c>pbft</c> command-line tool.
+/// endpoint to which a <see cref="PbftClient"/> or the console <c>pbft</c> connects.
 /// </summary>
 /// <remarks>
 /// These endpoints get their own web server and addresses. So they do not affect the application's endpoints, and the
@@ -49,7 +49,7 @@ public static class PbftEndpoints
 
     /// <summary>Configures a web server that is dedicated to this library's endpoints.</summary>
     /// <param name="federation">
-    /// The silo's configuration folder if its peers connect to this server (a federation); otherwise null.
+    /// The member's folder in a federation, whose peers connect to this server; otherwise null.
     /// </param>
     internal static void AddEndpoints(
         this WebApplicationBuilder builder,

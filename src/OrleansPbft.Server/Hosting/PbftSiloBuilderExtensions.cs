@@ -20,8 +20,9 @@ namespace Orleans.Hosting;
 
 /// <summary>Hosts PBFT replicas on a silo.</summary>
 /// <remarks>
-/// In a cluster of several silos, each replica belongs to a member: an organisation with its own folder. That folder
-/// holds the member's keys and the cluster file, which lists all members and the options that they have agreed on.
+/// In a cluster of several silos, each replica belongs to a <em>member</em>: an organisation with its own folder. That
+/// folder holds the member's keys and the cluster file, which lists all members and the options that they have agreed
+/// on.
 /// </remarks>
 public static class PbftSiloBuilderExtensions
 {
@@ -353,8 +354,8 @@ public static class PbftSiloBuilderExtensions
         var authority = folder.File.Current.RoleAuthority;
         services
             .AddOptions<PbftOptions>()
-            // A member always has a journal (write-ahead log). Without it, a restarted replica would forget its votes,
-            // and could cast conflicting votes.
+            // A member always has a journal. Without it, a restarted replica would forget its votes, and could cast
+            // conflicting votes.
             .PostConfigure(options =>
                 options.JournalDirectory = folder.PathOf(
                     options.HasJournals ? options.JournalDirectory : ConfigFolder.Journals
@@ -431,10 +432,7 @@ public static class PbftSiloBuilderExtensions
         services.AddHostedService<MonitoringServer>();
     }
 
-    /// <summary>
-    /// Registers <see cref="CurrentEpoch"/>, which holds the cluster's current configuration (its epoch).
-    /// <paramref name="create"/> returns the initial value.
-    /// </summary>
+    /// <summary>Registers <see cref="CurrentEpoch"/>. <paramref name="create"/> returns the initial value.</summary>
     private static void AddFirstEpoch(this IServiceCollection services, Func<PbftOptions, EpochContext> create) =>
         services.AddSingleton(provider =>
             ActivatorUtilities.CreateInstance<CurrentEpoch>(

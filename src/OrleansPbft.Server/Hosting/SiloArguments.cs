@@ -2,7 +2,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>A silo's command line.</summary>
 /// <param name="Folder">
-/// The folder with the silo's keys and configuration, from <c>--config</c>; null to run all replicas in this process.
+/// The folder with the silo's keys and configuration, from <c>--config</c>; null for a local cluster.
 /// </param>
 internal sealed record SiloArguments(string? Folder, string[] Settings)
 {

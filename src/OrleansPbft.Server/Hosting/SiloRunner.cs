@@ -111,7 +111,7 @@ internal static class SiloRunner
 
               --config FOLDER    the folder of the organisation, which the console's 'keys init' or 'keys member' makes
 
-            docs/reference/options.md explains all settings. The appsettings.json in the --config folder overrides the
+            'pbft docs options' explains all settings. The appsettings.json in the --config folder overrides the
             program's, the environment (Pbft__Replicas=7) overrides both, and the command line overrides everything:
 
               --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development

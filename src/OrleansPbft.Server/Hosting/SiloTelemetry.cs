@@ -55,8 +55,7 @@ internal sealed class SiloTelemetry(
         foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
         {
             _exports.Add(TelemetryExport.Start(configuration, own => own.ExportSpans(
-                        // A silo with one replica listens for any replica id, because a configuration change may
-                        // renumber it.
+                        // A silo with one replica listens for any replica id, because a new epoch may renumber it.
                         cluster.Hosted.Length > 1
                             ? PbftTelemetry.SourceOf(replica).Name
                             : PbftTelemetry.AnyReplica,

@@ -47,7 +47,7 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
         if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
             lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
 
-        // The command-line client connects to port 5080 by default, so that port needs no --endpoint option.
+        // The console connects to port 5080 by default, so that port needs no --endpoint option.
         var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}";
         var replicated = cluster.Service.Split(',');
         var example =

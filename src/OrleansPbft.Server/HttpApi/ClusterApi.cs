@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// <c>/v1/cluster</c>, <c>/v1/status</c>, <c>/v1/replicas</c>, <c>/v1/links</c>: the replicas, their status and their
-/// links (TLS connections to peers).
+/// links.
 /// </summary>
 internal static class ClusterApi
 {

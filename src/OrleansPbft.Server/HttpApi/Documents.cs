@@ -29,8 +29,7 @@ internal abstract record Agreed
     public string? Read { get; set; }
 
     /// <summary>
-    /// The operation's index in the ledger (the log of executed operations), if the operation was ordered and the
-    /// cluster keeps a ledger.
+    /// The operation's index in the ledger, if the operation was ordered and the cluster keeps a ledger.
     /// </summary>
     public long? LedgerIndex { get; set; }
 

@@ -9,9 +9,9 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Streams the replicas' status, throughput, protocol events and newest trace (message sequence diagram) to HTTP
-/// clients (listeners), as server-sent events. The number of listeners is limited. There are no queues: each listener's
-/// stream reads the <see cref="ProtocolHistory"/> at its own pace. A listener that does not read is disconnected.
+/// Streams the replicas' status, throughput, protocol events and newest trace to HTTP clients (listeners), as
+/// server-sent events. The number of listeners is limited. There are no queues: each listener's stream reads the
+/// <see cref="ProtocolHistory"/> at its own pace. A listener that does not read is disconnected.
 /// </summary>
 internal sealed class EventStreams : IDisposable
 {
@@ -80,8 +80,7 @@ internal sealed class EventStreams : IDisposable
     }
 
     /// <summary>
-    /// Sends events to one listener, until the listener leaves or stops reading, the silo stops, or the cluster's
-    /// configuration changes.
+    /// Sends events to one listener, until the listener leaves or stops reading, the silo stops, or the epoch ends.
     /// </summary>
     /// <param name="after">The number of the last protocol event that the listener has received.</param>
     public async Task SendAsync(HttpContext context, long after)
@@ -91,8 +90,8 @@ internal sealed class EventStreams : IDisposable
             _stopping,
             _epochs.Value.Ended
         );
-        // Event numbers begin at 1 again after a restart or a configuration change. A number above the newest event
-        // dates from before that, so all events are new to the listener.
+        // Event numbers begin at 1 again after a restart, and in each epoch. A number above the newest event dates from
+        // before that, so all events are new to the listener.
         var listener = new Listener(after > History.LastEvent ? 0 : after);
         using var timer = new PeriodicTimer(Interval, _time);
         try

@@ -200,7 +200,7 @@ internal static class GrainsApi
                 ProblemMapper.Answer(
                     StatusCodes.Status404NotFound,
                     "other-service",
-                    "This cluster has no replicated grains. See docs/guides/grains.md."
+                    "This cluster has no replicated grains. See 'pbft docs grains'."
                 )
             );
 

@@ -31,8 +31,7 @@ internal static class HttpApi
     public static void AddHttpApi(this WebApplicationBuilder builder, HttpOptions http, bool isFederation)
     {
         var services = builder.Services;
-        // In a federation (independent silos that connect over TLS), FederationSetup limits the connections of each
-        // endpoint separately.
+        // In a federation, FederationSetup limits the connections of each endpoint separately.
         builder.LimitConnections(http, onAllEndpoints: !isFederation);
         services.ConfigureHttpJsonOptions(static json =>
         {

@@ -6,9 +6,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The endpoints of the ledger, which is the log of executed operations. <c>/v1/receipts</c> returns a quorum's signed
-/// proof of one entry, and <c>/v1/history</c> lists the calls that changed a key. The operator may read all
-/// entries that this silo's replica has.
+/// The endpoints of the ledger. <c>/v1/receipts</c> returns the <see cref="Receipt"/> of one entry, and
+/// <c>/v1/history</c> lists the calls that changed a key. The operator may read all entries that this silo's replica
+/// has.
 /// </summary>
 internal static class LedgerApi
 {

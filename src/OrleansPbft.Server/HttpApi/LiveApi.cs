@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// <c>/v1/live</c> reports the current throughput and latency. <c>/v1/journal</c> reports the size and flush times of
-/// this silo's write-ahead logs.
+/// this silo's journals.
 /// </summary>
 internal static class LiveApi
 {

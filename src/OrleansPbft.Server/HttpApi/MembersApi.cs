@@ -5,8 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: the organisations that run the replicas, the history of
-/// the cluster's configurations, and backups. These endpoints are not available if all replicas run in one process.
+/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: the members, the epoch certificates, and backups. A
+/// local cluster has none of these.
 /// </summary>
 internal static class MembersApi
 {

@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Divides up the process's limit on open files, so that connections cannot use the file descriptors that the replicas'
-/// journals (write-ahead logs) and databases need.
+/// journals and databases need.
 /// </summary>
 /// <param name="Journals">How many journals the process keeps.</param>
 internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)

@@ -4,8 +4,7 @@ using OrleansPbft.Admin;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/outbox</c>: lets a silo's operator list and end the requests to external systems that grains have addressed
-/// to the silo's member (the organisation that runs it).
+/// <c>/v1/outbox</c>: lets a silo's operator list and end the outbox requests that wait for the silo's member.
 /// </summary>
 internal static class OutboxApi
 {

@@ -111,8 +111,7 @@ internal sealed class ProblemMapper : IExceptionHandler
 
     /// <summary>
     /// Adds an error code and a description to problems that the framework has generated. If the replicas have ordered
-    /// the failed operation, also adds its index in the ledger (the log of executed operations) and any requested
-    /// receipt (the signed proof of that entry).
+    /// the failed operation, also adds its index in the ledger and any requested receipt.
     /// </summary>
     public static void Complete(ProblemDetailsContext context)
     {

@@ -3,9 +3,8 @@ using Microsoft.OpenApi;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Adds <c>ledgerIndex</c>, the position in the log of executed operations, to the response of an ordered operation.
-/// With <c>?receipt=true</c> it also adds the receipt, which is a quorum's signed proof of that entry. Error responses
-/// get both too. Each HTTP request has its own instance, stored in its features.
+/// Adds <c>ledgerIndex</c> to the response of an ordered operation. With <c>?receipt=true</c> it also adds the
+/// <see cref="Receipt"/>. Error responses get both too. Each HTTP request has its own instance, stored in its features.
 /// </summary>
 internal sealed class ReceiptFilter(bool isWanted)
 {

@@ -8,13 +8,9 @@ namespace OrleansPbft.Server;
 /// Bundles the silo's services that the HTTP endpoints use. The endpoints may run in a web server with its own service
 /// container (ADR 0035), in which this object is then registered.
 /// </summary>
-/// <param name="Member">
-/// Hosts this silo's only replica; null in a local cluster, where all replicas run in this process.
-/// </param>
+/// <param name="Member">Hosts this silo's only replica; null in a local cluster.</param>
 /// <param name="Backups">Makes backups of the member's state; null in a local cluster.</param>
-/// <param name="Links">
-/// The TLS connections to the peers; null except in a federation, whose silos share no Orleans cluster.
-/// </param>
+/// <param name="Links">The links to the peers; null except in a federation.</param>
 internal sealed record SiloServices(
     ClusterKind Kind,
     CurrentEpoch Epochs,
@@ -35,8 +31,7 @@ internal sealed record SiloServices(
 )
 {
     /// <summary>
-    /// The cluster's current configuration (its epoch). It can change while the silo runs, so do not keep it beyond a
-    /// request.
+    /// The cluster in its current epoch. It can change while the silo runs, so do not keep it beyond a request.
     /// </summary>
     public EpochContext Cluster => Epochs.Cluster;
 

@@ -7,8 +7,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Opens the journals (write-ahead logs) of a local cluster, whose replicas all run in this process, before the
-/// replicas are created. Closes the journals after the replicas have stopped.
+/// Opens the journals of a local cluster before the replicas are created. Closes the journals after the replicas have
+/// stopped.
 /// </summary>
 /// <param name="options">The silo's options, which name the journal directory, if any.</param>
 /// <param name="services">Makes the services with which the stored data is checked.</param>

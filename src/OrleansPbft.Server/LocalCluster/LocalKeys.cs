@@ -9,8 +9,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Manages the keys of a local cluster (all replicas in this process) that keeps its state in journals on disk. The
-/// first start creates the keys, and later starts read them.
+/// Manages the keys of a local cluster that keeps its state in journals on disk. The first start creates the keys, and
+/// later starts read them.
 /// </summary>
 internal static class LocalKeys
 {
@@ -91,9 +91,8 @@ internal static class LocalKeys
     }
 
     /// <summary>
-    /// Throws if the role authority (the clients that may assign roles) has changed since the first start. The
-    /// authority is hashed into the cluster's id, so the journals would detect the change too. But their error could
-    /// not name the original value.
+    /// Throws if the role authority has changed since the first start. The authority is hashed into the cluster's id,
+    /// so the journals would detect the change too. But their error could not name the original value.
     /// </summary>
     private static void RequireRoleAuthority(string folder, RoleAuthorityList roleAuthority)
     {

@@ -2,9 +2,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Creates and owns the nodes of a local cluster. Each node runs one replica, and all run in this process.
-/// </summary>
+/// <summary>Creates and owns the nodes of a local cluster.</summary>
 internal sealed class LocalNodeProvider : INodeProvider, IDisposable
 {
     private readonly List<HostedNode> _nodes = [];

@@ -5,8 +5,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Keeps a local cluster (all replicas on one silo) from sharing its Orleans cluster with a second silo. Calls go to
-/// the replicas of the caller's silo, so each silo would have a state of its own.
+/// Keeps a local cluster from sharing its Orleans cluster with a second silo. Calls go to the replicas of the caller's
+/// silo, so each silo would have a state of its own.
 /// </summary>
 /// <remarks>
 /// A silo looks for other silos after it has added itself to Orleans' membership table, and before it becomes active.

@@ -9,7 +9,7 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// <para>A local cluster runs all replicas in one process. In any other cluster, each silo runs the replica of one
-/// member (organisation), and reads the agreed settings from the cluster file in that member's folder.</para>
+/// member, and reads the agreed settings from the cluster file in that member's folder.</para>
 /// <para>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</para>
 /// </remarks>
 public sealed class PbftOptions
@@ -18,8 +18,8 @@ public sealed class PbftOptions
     internal const string Section = "Pbft";
 
     /// <summary>
-    /// The subsections that are not bound to this class, because <see cref="EndpointSettings"/> or the command-line
-    /// client reads them.
+    /// The subsections that are not bound to this class, because <see cref="EndpointSettings"/> or the console reads
+    /// them.
     /// </summary>
     internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
 
@@ -49,7 +49,8 @@ public sealed class PbftOptions
     public string RoleAuthority { get; set; } = "";
 
     /// <summary>
-    /// How long a replica uses one Diffie-Hellman key, from which its MAC keys are derived, before replacing it.
+    /// How long a replica uses one session key (the Diffie-Hellman key from which its MAC keys are derived) before
+    /// replacing it.
     /// </summary>
     /// <value>1 h by default; 1 s to 7 days. Replicas may use different values.</value>
     public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);

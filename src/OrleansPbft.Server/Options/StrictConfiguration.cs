@@ -122,6 +122,6 @@ internal static class StrictConfiguration
                 name.StartsWith(key, StringComparison.OrdinalIgnoreCase)
                 || key.StartsWith(name, StringComparison.OrdinalIgnoreCase)
             );
-        return near is null ? "Remove it, or look up its name in docs/reference/options.md." : $"Did you mean {near}?";
+        return near is null ? "Remove it, or look up its name in 'pbft docs options'." : $"Did you mean {near}?";
     }
 }

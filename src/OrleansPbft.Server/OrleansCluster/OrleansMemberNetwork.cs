@@ -6,8 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Asks the other replicas' silos for their status and for changes of the PBFT cluster's configuration. It uses grain
-/// calls, because all silos are in one Orleans cluster.
+/// Asks the other replicas' silos for their status and for new epochs. It uses grain calls, because all silos are in
+/// one Orleans cluster.
 /// </summary>
 internal sealed class OrleansMemberNetwork(
     ReplicaFolder folder,

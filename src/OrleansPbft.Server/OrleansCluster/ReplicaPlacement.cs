@@ -21,7 +21,7 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, ReplicaSilos silos) 
 {
     /// <summary>
     /// The key of this silo's replica grain while the silo's organisation is not a member of the cluster. The grain
-    /// then has no replica, but must run to notice a new configuration (epoch) that adds the organisation.
+    /// then has no replica, but must run to notice a new epoch that adds the organisation.
     /// </summary>
     private const long NonMemberKey = -1;
 

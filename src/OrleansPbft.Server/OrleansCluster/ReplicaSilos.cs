@@ -19,7 +19,7 @@ internal sealed class ReplicaSilos(IClusterManifestProvider manifests, GrainType
     private const string MemberProperty = "pbft-member";
 
     private readonly GrainType _replicaGrain = types.GetGrainType(typeof(ReplicaGrain));
-    private volatile Snapshot? _latest;
+    private volatile SilosOfManifest? _latest;
 
     /// <summary>The active silos, oldest first. A new silo appears once Orleans has fetched its manifest.</summary>
     public ImmutableArray<ReplicaSilo> Active
@@ -74,5 +74,5 @@ internal sealed class ReplicaSilos(IClusterManifestProvider manifests, GrainType
         }
     }
 
-    private sealed record Snapshot(ClusterManifest Manifest, ImmutableArray<ReplicaSilo> Silos);
+    private sealed record SilosOfManifest(ClusterManifest Manifest, ImmutableArray<ReplicaSilo> Silos);
 }

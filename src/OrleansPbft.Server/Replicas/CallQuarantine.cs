@@ -27,7 +27,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     public static readonly TimeSpan PardonPeriod = TimeSpan.FromHours(1);
 
     private readonly Lock _gate = new(); // guards the files and all changes, and may be held while the disk stalls
-    private volatile Snapshot _current = new([], []);
+    private volatile IncidentSet _current = new([], []);
     private ImmutableList<DateTimeOffset> _pardons = [];
     private (string Path, Lazy<string> Program)? _file;
     private CrashMarker? _marker;
@@ -266,9 +266,9 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     );
 
     /// <summary>The incidents and what follows from them. It is immutable, so that calls need no lock.</summary>
-    private sealed class Snapshot
+    private sealed class IncidentSet
     {
-        public Snapshot(ImmutableList<Incident> incidents, ImmutableList<Incident> hanging)
+        public IncidentSet(ImmutableList<Incident> incidents, ImmutableList<Incident> hanging)
         {
             Incidents = incidents;
             Hanging = hanging;

@@ -3,13 +3,13 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Keeps a node (the object that runs one replica) for the life of the process, and leases it to one activation of the
-/// replica grain at a time. Thread-safe.
+/// Keeps a node for the life of the process, and leases it to one activation of the replica grain at a time.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// The node must outlive activations, because a replica without a journal (write-ahead log) would otherwise forget its
-/// votes. The node must also exist before any activation, because it reads the cluster's membership from disk, which
-/// the silo needs before Orleans starts. Other processes are excluded by the journal's file lock.
+/// The node must outlive activations, because a replica without a journal would otherwise forget its votes. The node
+/// must also exist before any activation, because it reads the cluster's membership from disk, which the silo needs
+/// before Orleans starts. Other processes are excluded by the journal's file lock.
 /// </remarks>
 internal sealed class HostedNode : IDisposable
 {

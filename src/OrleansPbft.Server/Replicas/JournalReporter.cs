@@ -3,9 +3,7 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Reports the size of the journals (write-ahead logs) of this process's replicas, and how long their flushes take.
-/// </summary>
+/// <summary>Reports the size of the journals of this process's replicas, and how long their flushes take.</summary>
 internal sealed class JournalReporter(SiloNodes nodes, CurrentEpoch epochs)
 {
     /// <summary>Describes all journals. This lists their files, but opens none.</summary>

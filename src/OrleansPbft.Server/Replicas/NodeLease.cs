@@ -3,8 +3,8 @@ using System.Diagnostics.CodeAnalysis;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The exclusive right to run the iterations of a replica's event loop, from <see cref="HostedNode.Lease"/>.
-/// Thread-safe.
+/// A <em>lease</em>: the exclusive right to run the iterations of a replica's event loop, from
+/// <see cref="HostedNode.Lease"/>. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A lease never expires by time. Revoking it only asks its holder to stop, and the next holder waits until that has

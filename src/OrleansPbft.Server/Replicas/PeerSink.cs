@@ -3,7 +3,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Sends the encoded, authenticated messages of one replica to its peers and clients.</summary>
+/// <summary>Sends the envelopes of one replica to its peers and clients.</summary>
 internal sealed class PeerSink(ReplicaId self, IPeers peers) : IEnvelopeSink
 {
     public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>

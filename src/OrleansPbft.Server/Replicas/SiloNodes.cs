@@ -5,8 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Lists the nodes of this process, each of which runs one replica, and keeps their replica grains active. A local
-/// cluster has all its nodes in one process. Any other silo has a single node.
+/// Lists the nodes of this process, and keeps their replica grains active. A local cluster has all its nodes in one
+/// process. Any other silo has a single node.
 /// </summary>
 /// <remarks>
 /// Probes and metrics read the replicas through this list, so that they work even when grain calls fail.

@@ -5,8 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Asks the replicas in this silo's Orleans cluster for their status. If the other replicas are on independent silos,
-/// only this silo's replica is asked. A replica that does not answer in time is reported as silent.
+/// Asks the replicas in this silo's Orleans cluster for their status. In a federation, only this silo's replica is
+/// asked. A replica that does not answer in time is reported as silent.
 /// </summary>
 internal sealed class StatusCollector(
     CurrentEpoch epochs,
@@ -31,8 +31,8 @@ internal sealed class StatusCollector(
         var size = cluster.Options.Cluster;
         var replicas = await Task.WhenAll(epoch.Callable.Select(id => ReadAsync(cluster, id, cancellationToken)));
 
-        // Report the highest view that f + 1 replicas have reached, because at least one of them is correct. If only
-        // this silo's own replica can be asked, its view is trusted.
+        // Report the highest view that f + 1 replicas have reached. If only this silo's own replica can be asked, its
+        // view is trusted.
         var views = replicas
             .Where(static replica => replica.State != Silent)
             .Select(static replica => replica.View)
@@ -51,7 +51,7 @@ internal sealed class StatusCollector(
             View = view.Number,
             Primary = size.PrimaryOf(view).Index,
             // A new boot id tells readers that the numbers of views, events and traces have started over. That happens
-            // at a restart, and also when the configuration changes (a new epoch).
+            // at a restart, and in each new epoch.
             BootId = cluster.Info.Epoch == 0 ? _bootId : $"{_bootId}-{cluster.Info.Epoch}",
             FaultInjection = options.Value.FaultInjection.Enabled,
             RequestTimeoutSeconds = cluster.Options.RequestTimeout.TotalSeconds,

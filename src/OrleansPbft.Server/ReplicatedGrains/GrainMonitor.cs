@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Keeps the recent operations of replicated grains for this silo's operator, logs their failures, and signals changes
-/// of the outbox (the grains' stored requests to external systems). Thread-safe.
+/// of the outbox. Thread-safe.
 /// </summary>
 internal sealed class GrainMonitor(FailureLog failures) : IGrainServiceObserver
 {

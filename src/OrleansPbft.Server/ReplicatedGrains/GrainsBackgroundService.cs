@@ -5,8 +5,8 @@ using OrleansPbft.ReplicatedGrains;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Asks the cluster to run reminders when they are due. Also warns of grains that were built without the step counting
-/// that stops endless loops.
+/// Asks the cluster to run reminders when they are due. Also warns of grains that are not woven, so that nothing stops
+/// their endless loops.
 /// </summary>
 internal sealed class GrainsBackgroundService(
     GrainClasses classes,

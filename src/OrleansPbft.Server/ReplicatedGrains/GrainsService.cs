@@ -18,10 +18,7 @@ internal sealed class CallerKey(Func<KeyPair> load)
     public KeyPair Keys => _keys.Value;
 }
 
-/// <summary>
-/// Registers the services for the application's replicated grains, whose calls the replicas try before they order the
-/// results and writes.
-/// </summary>
+/// <summary>Registers the services for the application's replicated grains.</summary>
 internal static class GrainsService
 {
     public static void AddReplicatedGrains(this IServiceCollection services)

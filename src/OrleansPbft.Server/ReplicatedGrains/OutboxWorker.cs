@@ -11,9 +11,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Runs the application's handlers for the requests in the outbox, where replicated grains store their calls to
-/// external systems. The worker handles the requests that are addressed to this silo's member (organisation), and
-/// retries each request while it is pending (ADR 0060).
+/// Runs the application's handlers for the outbox requests to this silo's member, and retries each request while it is
+/// pending (ADR 0060).
 /// </summary>
 /// <remarks>
 /// The worker finds the requests in this silo's replica, which may be behind. So it asks the cluster whether a request
@@ -43,7 +42,7 @@ internal sealed class OutboxWorker(
     // change.
     private static readonly TimeSpan Recheck = TimeSpan.FromSeconds(5);
 
-    private readonly ConcurrentDictionary<(Guid Request, string Member), Job> _jobs = [];
+    private readonly ConcurrentDictionary<(Guid Request, string Member), OutboxJob> _jobs = [];
 
     // Each handler has its own slots for attempts, so that an external system that hangs does not hold up the others.
     private readonly ConcurrentDictionary<(string Member, string Handler), SemaphoreSlim> _slots = [];
@@ -51,7 +50,7 @@ internal sealed class OutboxWorker(
 
     private GrainClient Client => clients.Grains;
 
-    /// <summary>This silo's member, or all members if all replicas run in this process.</summary>
+    /// <summary>This silo's member, or all members in a local cluster.</summary>
     private string[] Members
     {
         get
@@ -117,7 +116,7 @@ internal sealed class OutboxWorker(
             {
                 foreach (var request in ReadAfter(member, lastSeen.GetValueOrDefault(member)))
                 {
-                    var job = new Job(request.Id, request.Name, member, isForAll: request.Needed > 1);
+                    var job = new OutboxJob(request.Id, request.Name, member, isForAll: request.Needed > 1);
                     _jobs[(job.Id, member)] = job;
                     job.Completion = HandleAsync(job, stoppingToken);
                     lastSeen[member] = request.Position;
@@ -177,7 +176,7 @@ internal sealed class OutboxWorker(
     {
         var job = request
             .Waiting.Select(member => _jobs.GetValueOrDefault((request.Id, member)))
-            .OfType<Job>()
+            .OfType<OutboxJob>()
             .FirstOrDefault();
         return new(
             request.Id,
@@ -193,7 +192,7 @@ internal sealed class OutboxWorker(
         );
     }
 
-    private async Task HandleAsync(Job job, CancellationToken stop)
+    private async Task HandleAsync(OutboxJob job, CancellationToken stop)
     {
         try
         {
@@ -207,7 +206,7 @@ internal sealed class OutboxWorker(
     }
 
     /// <returns>True if the request needs no further attempt.</returns>
-    private async Task<bool> AttemptAsync(Job job, CancellationToken stop)
+    private async Task<bool> AttemptAsync(OutboxJob job, CancellationToken stop)
     {
         var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new(MaxAttemptsAtOnce));
         await slots.WaitAsync(job.Cancelled);
@@ -236,7 +235,7 @@ internal sealed class OutboxWorker(
         }
     }
 
-    private async Task<MemberAnswer> RunAsync(Job job, IServiceProvider services)
+    private async Task<MemberAnswer> RunAsync(OutboxJob job, IServiceProvider services)
     {
         var request = Find(job.Id)
             ?? throw new InvalidOperationException("This silo's replica does not have the request now.");
@@ -266,7 +265,7 @@ internal sealed class OutboxWorker(
     }
 
     /// <summary>Submits a handler's answer until the cluster has taken it. The handler does not run again.</summary>
-    private async Task DeliverAsync(Job job, MemberAnswer answer, CancellationToken stop)
+    private async Task DeliverAsync(OutboxJob job, MemberAnswer answer, CancellationToken stop)
     {
         var disagreements = 0;
         for (var attempt = 1; ; attempt++)
@@ -332,7 +331,7 @@ internal sealed class OutboxWorker(
         return taken.Value.GetBoolean();
     }
 
-    private void Report(Job job, Exception failure)
+    private void Report(OutboxJob job, Exception failure)
     {
         job.LastError = GrainFailure.Shorten(failure.Message, MaxErrorChars);
         var limiter = _logLimiters.GetOrAdd(job.Name, _ => new(time.TimestampFrequency));
@@ -345,7 +344,7 @@ internal sealed class OutboxWorker(
     /// </summary>
     /// <param name="isForAll">True if all members were asked, so that other members may answer first.</param>
     [SuppressMessage("Design", "CA1001", Justification = "The token source has neither a timer nor a wait handle.")]
-    private sealed class Job(Guid id, string name, string member, bool isForAll)
+    private sealed class OutboxJob(Guid id, string name, string member, bool isForAll)
     {
         private readonly CancellationTokenSource _cancelled = new();
 

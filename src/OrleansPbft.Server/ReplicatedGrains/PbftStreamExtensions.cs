@@ -4,7 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Lets ordinary grains and Orleans clients subscribe to the streams of replicated grains (docs/guides/streams.md).</summary>
+/// <summary>Lets ordinary grains and Orleans clients subscribe to the streams of replicated grains (see <c>pbft docs streams</c>).</summary>
 public static class PbftStreamExtensions
 {
     /// <summary>

@@ -4,8 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Connects the client port (the WebSocket endpoint for outside clients) with the replicas of one epoch, which is a
-/// period with a fixed cluster configuration. Subclasses decide how the messages are carried.
+/// Connects the client port with the replicas of one epoch. Subclasses decide how the messages are carried.
 /// </summary>
 internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : IClientGateway
 {

@@ -3,8 +3,7 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Keeps a <see cref="ReplicaRouter"/> for each epoch (a period with a fixed set of replicas), until that epoch's
-/// object is garbage-collected. Thread-safe.
+/// Keeps a <see cref="ReplicaRouter"/> for each epoch, until that epoch's object is garbage-collected. Thread-safe.
 /// </summary>
 internal sealed class GrainRoutes(
     CurrentEpoch epochs,

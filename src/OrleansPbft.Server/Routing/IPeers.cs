@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries envelopes (encoded, authenticated messages) away from a replica: by grain calls within one Orleans cluster,
-/// or over TLS connections (links) between independent silos.
+/// Carries envelopes away from a replica: by grain calls within one Orleans cluster, or over the links of a federation.
 /// </summary>
 /// <remarks>
 /// Implementations must be thread-safe, and must neither block nor throw. They may drop an envelope that they cannot

@@ -5,8 +5,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Sends envelopes (encoded messages) to replica grains: directly to those of this process, and through queues to those
-/// of other silos. A router lasts for one epoch, in which the set of replicas is fixed.
+/// Sends envelopes to replica grains: directly to those of this process, and through queues to those of other silos. A
+/// router lasts for one epoch.
 /// </summary>
 internal sealed class ReplicaRouter
 {

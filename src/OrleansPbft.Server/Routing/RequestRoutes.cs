@@ -4,16 +4,16 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Remembers from where each read and each session (a numbered series of requests) has come, so that a reply reaches
-/// the right process among any number that share a client key. Bounded and thread-safe.
+/// Remembers from where each read and each session has come, so that a reply reaches the right process among any number
+/// that share a client key. Bounded and thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>Such processes sign their requests and add no MACs (ADR 0068), so only those requests create routes. A missing
 /// or wrong route costs only time: the client's retransmission replaces the route, and is answered from the reply
 /// cache.</para>
-/// <para>The port for clients adds a route only for a verified request, and over TLS only if the connection has proven
-/// that client's key. A request that a replica forwards adds none. Unverified requests come only through Orleans' own
-/// ports, whose callers can stop the silo anyway.</para>
+/// <para>The client port adds a route only for a verified request, and over TLS only if the connection has proven that
+/// client's key. A request that a replica forwards adds none. Unverified requests come only through Orleans' own ports,
+/// whose callers can stop the silo anyway.</para>
 /// </remarks>
 internal sealed class RequestRoutes<TListener>
     where TListener : class
@@ -21,8 +21,8 @@ internal sealed class RequestRoutes<TListener>
     /// <summary>The heap of a full table, with the spare capacity of its dictionaries and weak references.</summary>
     public const long MaxBytes = MaxRoutes * 128L;
 
-    // At least half of the routes survive an eviction. So the route of a long poll, a read that waits for up to 10 s,
-    // lasts through 6,500 other reads a second.
+    // At least half of the routes survive an eviction. So the route of a long poll, which takes up to 10 s, lasts
+    // through 6,500 other reads a second.
     private const int MaxRoutes = 131_072;
 
     private readonly GenerationalMap<(ClientId Client, long SessionOrRead), TListener> _routes = new(MaxRoutes);

@@ -88,9 +88,8 @@ internal sealed class Caller
     /// </summary>
     /// <remarks>
     /// A faulty replica has the signed requests of all clients. Without this check, it could connect as a client,
-    /// replay those requests, and read the replies. An old request could also reopen its session (the replicas' record
-    /// of a client's request numbers). The faulty replica cannot do that over its connection as a peer, because
-    /// replicas are stricter with forwarded requests.
+    /// replay those requests, and read the replies. An old request could also reopen its session. The faulty replica
+    /// cannot do that over its connection as a peer, because replicas are stricter with forwarded requests.
     /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 

@@ -32,13 +32,13 @@ internal sealed class CoalescingTimeProvider : TimeProvider, IDisposable
         Action tick = () => callback(state);
         Ticked += tick;
         var own = _time.CreateTimer(callback, state, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-        return new Subscription(own, unsubscribe: () => Ticked -= tick);
+        return new CoalescedTimer(own, unsubscribe: () => Ticked -= tick);
     }
 
     public void Dispose() => _timer.Dispose();
 
     /// <summary>Follows the shared ticks until it is changed. From then on, its own timer fires.</summary>
-    private sealed class Subscription(ITimer own, Action unsubscribe) : ITimer
+    private sealed class CoalescedTimer(ITimer own, Action unsubscribe) : ITimer
     {
         public bool Change(TimeSpan dueTime, TimeSpan period)
         {

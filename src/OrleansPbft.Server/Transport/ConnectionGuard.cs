@@ -9,9 +9,9 @@ namespace OrleansPbft.Server;
 /// proven.
 /// </summary>
 /// <remarks>
-/// Each connection takes a slot, called a place, in a <see cref="ConnectionLimiter"/>. TLS handshakes have a separate
-/// limiter, because nothing is proven until a handshake is over. Each peer also has its own limiter, so that other
-/// callers cannot lock a peer out.
+/// Each connection takes a place in a <see cref="ConnectionLimiter"/>. TLS handshakes have a separate limiter, because
+/// nothing is proven until a handshake is over. Each peer also has its own limiter, so that other callers cannot lock a
+/// peer out.
 /// </remarks>
 internal sealed class ConnectionGuard
 {
@@ -88,8 +88,8 @@ internal sealed class ConnectionGuard
         connection =>
         {
             connection.Features.Get<ConnectionIdentity>()?.Place?.Dispose();
-            // A silo that runs no replica has no peer connections, but other silos still ask it for the certificates of
-            // configuration changes. So fall back to the gateway's membership to recognize their keys.
+            // A silo that runs no replica has no peer connections, but other silos still ask it for epoch certificates.
+            // So fall back to the gateway's membership to recognize their keys.
             var gateway = _services.GetService<IClientGateway>()?.Current;
             var connected = ConnectionIdentity.OfTls(
                 connection,

@@ -3,8 +3,8 @@ using System.Net;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Shares a fixed number of connection slots, called places, fairly. When all places are taken, a new connection evicts
-/// the least useful connection. Thread-safe.
+/// Shares a fixed number of connection slots, called <em>places</em>, fairly. When all places are taken, a new
+/// connection evicts the least useful connection. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Places are counted by owner. The owner is the client's key if that key is on the cluster's list of admitted clients

@@ -3,8 +3,7 @@ using System.Globalization;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The query parameter <c>epoch</c>, in which connecting peers and clients give the number of the cluster configuration
-/// that they use. Each change of the configuration begins the next epoch.
+/// The query parameter <c>epoch</c>, in which connecting peers and clients give the number of their epoch.
 /// </summary>
 internal static class EpochParameter
 {

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The log messages of connections. The 3100s are about clients, and the 3200s about links (the connections between
-/// replicas).
-/// </summary>
+/// <summary>The log messages of connections. The 3100s are about clients, and the 3200s about links.</summary>
 /// <remarks>
 /// A closed link is usually not a warning, because every restart of a peer closes links. <see cref="HealthMonitor"/>
 /// warns if a peer stays away.

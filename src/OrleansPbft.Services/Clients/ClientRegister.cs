@@ -28,8 +28,7 @@ internal sealed record ListClients(string After) : ClientCommand;
 
 /// <summary>A client on the list.</summary>
 /// <param name="MayChange">
-/// True for a permanent client, which is named in the cluster's configuration. Such a client may change the list, and
-/// cannot be removed by a command.
+/// True for a permanent client. Such a client may change the list, and cannot be removed by a command.
 /// </param>
 /// <param name="By">
 /// The id of the permanent client that added this entry, and that alone may remove the entry. Empty for permanent
@@ -38,8 +37,8 @@ internal sealed record ListClients(string After) : ClientCommand;
 internal sealed record ListedEntry(string Client, string Name, bool MayChange = false, string By = "");
 
 /// <summary>
-/// The allow-list of the clients that may use the cluster. The list is a replicated service, so a change takes effect
-/// at the same sequence number at all replicas.
+/// Keeps the access list. The list is a replicated service, so a change takes effect at the same sequence number at all
+/// replicas.
 /// </summary>
 internal sealed class ClientRegister : IStateMachine, IClientList, ICountedService
 {

@@ -76,8 +76,8 @@ internal static class AgreedParameters
         With(own, agreed.Cluster, ValuesOf(agreed).AsSpan());
 
     /// <summary>
-    /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster (all replicas in one
-    /// process), which has no <see cref="ClusterConfiguration"/> to supply a digest.
+    /// Computes the parameters digest for the <see cref="Membership"/> of a local cluster, which has no
+    /// <see cref="ClusterConfiguration"/> to supply a digest.
     /// </summary>
     /// <param name="service">The names of the services.</param>
     /// <param name="options">The cluster's options. Those in <see cref="Names"/> count.</param>

@@ -7,12 +7,12 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049). An
-/// epoch is a period with one configuration, and a member is an organisation that runs one replica.
+/// <em>epoch</em> is a period with one configuration, and one instance of PBFT.
 /// </summary>
 /// <remarks>
 /// A configuration is a set of named text settings, and its digest covers all of them. Only the canonical spelling of
 /// each value is accepted, so equal configurations have equal digests. All other properties are parsed from the
-/// settings. The "program" is the build of the replicated code that the silos must run.
+/// settings. The <em>program</em> is the build of the replicated code that the silos must run.
 /// </remarks>
 internal sealed class ClusterConfiguration
 {
@@ -71,7 +71,7 @@ internal sealed class ClusterConfiguration
     /// <inheritdoc cref="ConfigurationChanges.Length"/>
     public int Length { get; }
 
-    /// <summary>The epoch number. The configuration of epoch 0 is called the founding document.</summary>
+    /// <summary>The epoch number. The configuration of epoch 0 is the <em>founding document</em>.</summary>
     public long Epoch { get; }
 
     /// <summary>The members. A member's index is the id of its replica in this epoch.</summary>
@@ -84,8 +84,8 @@ internal sealed class ClusterConfiguration
     public string Service { get; }
 
     /// <summary>
-    /// The comma-separated names of all replicated services: the application's services, then the log of operations
-    /// (the ledger) and the clients' allow-list if the cluster has them, and last the configuration service.
+    /// The comma-separated names of all replicated services: the application's services, then the ledger and the access
+    /// list if the cluster has them, and last the configuration service.
     /// </summary>
     public string AllServices =>
         $"{IClientList.AddTo(ILedger.AddTo(Service, Options), isListed: !Clients.IsEmpty)},{IConfigurationService.ServiceName}";
@@ -96,13 +96,10 @@ internal sealed class ClusterConfiguration
     /// </summary>
     public ProtocolOptions Options { get; }
 
-    /// <summary>
-    /// The permanent clients, which may always use the cluster and may allow other clients. Empty if the cluster is
-    /// open to all clients.
-    /// </summary>
+    /// <summary>The permanent clients. Empty if the cluster is open to all clients.</summary>
     public ImmutableArray<ListedClient> Clients { get; }
 
-    /// <summary>Whether the cluster accepts all clients, or only the clients on its allow-list.</summary>
+    /// <summary>Whether the cluster accepts all clients, or only the clients on its access list.</summary>
     public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
 
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>

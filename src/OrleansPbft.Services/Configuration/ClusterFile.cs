@@ -10,10 +10,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The public history of a cluster: its founding document (the first configuration), and a certificate for each epoch
-/// that has ended. An epoch is a period with one configuration, and its certificate is a quorum's signed proof of the
-/// next configuration. Every instance is verified, so whoever trusts the founding document can trust the current
-/// configuration.
+/// The public history of a cluster: its founding document, and an <see cref="EpochCertificate"/> for each epoch that
+/// has ended. Every instance is verified, so whoever trusts the founding document can trust the current configuration.
 /// </summary>
 /// <remarks>
 /// The chain of trust assumes that the signing keys of at most f replicas of each past epoch are ever stolen
@@ -52,8 +50,8 @@ internal sealed class ClusterFile
     public IReadOnlyList<ClusterConfiguration> Configurations => new LazyList(_configurations);
 
     /// <summary>
-    /// The signatures of the founding document, by the signers' names. The signers are the founders, the organisations
-    /// that run the cluster's first replicas.
+    /// The signatures of the founding document, by the signers' names. The signers are the founders, which are the
+    /// cluster's first members.
     /// </summary>
     public ImmutableSortedDictionary<string, byte[]> Signatures { get; }
 
@@ -202,9 +200,9 @@ internal sealed class ClusterFile
         Read(path, json => Parse(json, allowsUnsigned));
 
     /// <summary>
-    /// Reads and verifies a file that is needed only for its public keys, for example to verify receipts (signed proofs
-    /// of executed calls). Receipts stay valid for ever, so this also accepts the files of earlier release candidates,
-    /// which differ only in their version number. No replica may run with the result.
+    /// Reads and verifies a file that is needed only for its public keys, for example to verify receipts. Receipts stay
+    /// valid for ever, so this also accepts the files of earlier release candidates, which differ only in their version
+    /// number. No replica may run with the result.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadTrustAnchor(string path) =>

@@ -7,8 +7,8 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// The difference between two configurations of a cluster. Each changed setting maps to its new value, or to null if
-/// the setting is removed. To approve a change, the administrators of the participating organisations review and sign
-/// exactly this difference. The JSON form is a single object.
+/// the setting is removed. To approve a change, the members' administrators review and sign exactly this difference.
+/// The JSON form is a single object.
 /// </summary>
 [JsonConverter(typeof(Converter))]
 internal sealed class ConfigurationChanges

@@ -6,8 +6,7 @@ namespace OrleansPbft.Services;
 /// <summary>
 /// A command to the <see cref="ConfigurationService"/>. A command that changes anything carries a member's signature,
 /// so any client may submit it. The result is the member's <see cref="MemberRecord"/>, or the proposer's record for a
-/// <see cref="Respond"/>. A member is an organisation that runs one replica, and each change of the configuration
-/// begins a new epoch.
+/// <see cref="Respond"/>.
 /// </summary>
 [JsonDerivedType(typeof(ReadMember), "read")]
 [JsonDerivedType(typeof(RequestCheckpoint), "checkpoint")]
@@ -29,7 +28,7 @@ internal record ReadMember(string Member) : ConfigurationCommand(Member);
 /// </summary>
 internal sealed record RequestCheckpoint(string Member) : ReadMember(Member);
 
-/// <summary>Opens a proposal to change the configuration, which also counts as the proposer's approval.</summary>
+/// <summary>Opens a <see cref="ConfigurationProposal"/>, which also counts as the proposer's approval.</summary>
 /// <param name="Id">The proposer's <see cref="MemberRecord.NextProposal"/>.</param>
 /// <param name="Epoch">The epoch that the changes are meant for.</param>
 /// <param name="Proofs">
@@ -67,7 +66,7 @@ internal sealed record Propose(
         );
 }
 
-/// <summary>A member's answer to a proposal.</summary>
+/// <summary>A member's answer to a configuration proposal.</summary>
 internal enum ProposalResponse
 {
     /// <summary>The member's administrator approves the proposal.</summary>
@@ -78,24 +77,28 @@ internal enum ProposalResponse
 
     /// <summary>
     /// The member's silo is running, and has checked that it could run with the proposed configuration. The silo signs
-    /// this response with the identity key (the silo's TLS key) that the member has in the proposed epoch.
+    /// this response with the identity key that the member has in the proposed epoch.
     /// </summary>
     Ready,
 }
 
-/// <summary>Answers an open proposal, with a signature of its <see cref="Statement"/>.</summary>
+/// <summary>Answers an open configuration proposal, with a signature of its <see cref="Statement"/>.</summary>
 internal sealed record Respond(string Member, string Id, ProposalResponse Response, byte[] Signature)
     : ConfigurationCommand(Member)
 {
     public static Respond Of(
         ClusterConfiguration current,
         string member,
-        Proposal proposal,
+        ConfigurationProposal proposal,
         ProposalResponse response,
         KeyPair key
     ) => new(member, proposal.Id, response, Statement(current, proposal, response).Sign(key));
 
-    public static SigningInput Statement(ClusterConfiguration current, Proposal proposal, ProposalResponse response) =>
+    public static SigningInput Statement(
+        ClusterConfiguration current,
+        ConfigurationProposal proposal,
+        ProposalResponse response
+    ) =>
         response == ProposalResponse.Ready
             ? SigningInput.Ready(current, proposal)
             : SigningInput.Response(current.Membership.ClusterId, response, proposal.Id, proposal.Changes);
@@ -110,13 +113,10 @@ internal sealed record ProvenKey(string Key, byte[] Proof)
 }
 
 /// <summary>
-/// Replaces a member's voting key, with which its replica signs protocol messages. The member's administrator signs the
-/// command, and no other member must approve.
+/// Replaces a member's voting key. The member's administrator signs the command, and no other member must approve.
 /// </summary>
 /// <param name="Epoch">The only epoch in which the command is valid.</param>
-/// <param name="Time">
-/// The agreed time (the replicated clock), in microseconds, at which the command's <see cref="Lifetime"/> starts.
-/// </param>
+/// <param name="Time">The agreed time, in microseconds, at which the command's <see cref="Lifetime"/> starts.</param>
 /// <param name="Signature">The administrator's signature of <see cref="SigningInput.Renewal"/>.</param>
 internal sealed record RenewVotingKey(string Member, long Epoch, long Time, ProvenKey Next, byte[] Signature)
     : ConfigurationCommand(Member)
@@ -149,8 +149,8 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
 }
 
 /// <summary>
-/// Declares which build of the replicated code a silo of a new cluster runs. The first build that a quorum declares
-/// becomes the agreed program.
+/// Declares which program a silo of a new cluster runs. The first program that a quorum declares becomes the agreed
+/// program.
 /// </summary>
 internal sealed record DeclareProgram(string Member, ConfigurationChanges Program, byte[] Signature)
     : ConfigurationCommand(Member)
@@ -180,7 +180,7 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 internal sealed record MemberRecord(
     string Name,
     long Proposals,
-    Proposal? Open,
+    ConfigurationProposal? Open,
     string? Outcome,
     long[] Renewals,
     string? Program,
@@ -188,8 +188,8 @@ internal sealed record MemberRecord(
 )
 {
     /// <summary>
-    /// The replicated clock when the command was executed, in microseconds since 1970. Null in a stored record, and in
-    /// the answer to a read that was not ordered.
+    /// The agreed time when the command was executed, in microseconds since 1970. Null in a stored record, and in the
+    /// answer to a read that was not ordered.
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public long? Time { get; init; }
@@ -233,7 +233,7 @@ internal sealed record MemberRecord(
 /// The agreed time, in microseconds, at which the current round of Ready answers began. Null until a quorum has
 /// approved.
 /// </param>
-internal sealed record Proposal(
+internal sealed record ConfigurationProposal(
     string Id,
     ConfigurationChanges Changes,
     string[] Approvals,
@@ -247,11 +247,8 @@ internal sealed record Proposal(
     /// <summary>The name of the member that made the proposal with this id.</summary>
     public static string ProposerOf(string id) => id[..Math.Max(0, id.LastIndexOf('-'))];
 
-    /// <summary>
-    /// If a quorum has approved, begins a new round: a period of <see cref="RoundLength"/> in which the silos must
-    /// answer Ready. Earlier Ready answers no longer count.
-    /// </summary>
-    public Proposal BeginRound(ClusterConfiguration current, Instant now) =>
+    /// <summary>If a quorum has approved, begins a new round. Earlier Ready answers no longer count.</summary>
+    public ConfigurationProposal BeginRound(ClusterConfiguration current, Instant now) =>
         Approvals.Length < current.Membership.Cluster.Quorum
             ? this
             : this with

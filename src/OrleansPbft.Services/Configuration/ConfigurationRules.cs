@@ -2,11 +2,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// Decides whether a proposed change of the configuration is allowed, and leaves a working cluster. Each change ends an
-/// epoch, the period with one configuration. A member is an organisation that runs one replica, which signs its
-/// messages with the member's voting key.
-/// </summary>
+/// <summary>Decides whether a proposed change of the configuration is allowed, and leaves a working cluster.</summary>
 internal static class ConfigurationRules
 {
     private const int MaxChangesLength = 32_000; // a proposal must fit in one stored value, and in one reply
@@ -24,8 +20,8 @@ internal static class ConfigurationRules
         Setting.Option + nameof(ProtocolOptions.SessionWindow),
     ];
 
-    // These limits cannot be lowered. The clients' existing sessions (numbered series of requests, with their cached
-    // replies) and the requests in flight may already use the limits fully.
+    // These limits cannot be lowered. The clients' existing sessions and the requests in flight may already use the
+    // limits fully.
     private static readonly string[] OnlyRaised =
     [
         nameof(ProtocolOptions.MaxSessions),

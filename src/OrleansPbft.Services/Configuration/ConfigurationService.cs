@@ -5,18 +5,13 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049). An epoch is a period
-/// with one configuration. A member is an organisation that runs one replica, which signs its messages with the
-/// member's voting key.
-/// </summary>
+/// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
 /// <remarks>
-/// The service's table (its part of the replicated state) is empty in a new cluster. Later the table holds the members'
-/// records, the retired keys, and the changes that ended the last epoch. The table's header is then the digest of the
-/// resulting configuration.
+/// The service's table is empty in a new cluster. Later the table holds the members' records, the retired keys, and the
+/// changes that ended the last epoch. The table's header is then the digest of the resulting configuration.
 /// </remarks>
 /// <param name="clients">
-/// The allow-list, which is updated with the clients that each new configuration names. Null if the cluster is open to
+/// The access list, which is updated with the clients that each new configuration names. Null if the cluster is open to
 /// all clients.
 /// </param>
 internal sealed class ConfigurationService(ClusterConfiguration current, IClientList? clients)
@@ -39,15 +34,12 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public SequenceNumber CheckpointRequestedAt { get; private set; }
 
     /// <summary>The open proposals, in the order of their members.</summary>
-    public IEnumerable<Proposal> Proposals =>
-        current.Members.Select(member => RecordOf(member.Name).Open).OfType<Proposal>();
+    public IEnumerable<ConfigurationProposal> Proposals =>
+        current.Members.Select(member => RecordOf(member.Name).Open).OfType<ConfigurationProposal>();
 
     private static ReadOnlySpan<byte> LastChanges => "changes"u8;
 
-    /// <summary>
-    /// Makes the certificate of an epoch that has ended: its final checkpoint with a quorum's signatures, which proves
-    /// the next configuration.
-    /// </summary>
+    /// <summary>Makes the certificate of an epoch that has ended.</summary>
     /// <inheritdoc cref="CertifiedState.Of"/>
     public static EpochCertificate Certify(
         ClusterConfiguration configuration,
@@ -81,9 +73,9 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
         var (command, before) = (Read(operation), State.Save());
-        // The ledger (the log of executed operations) limits the space for unprivileged operations, which any client
-        // can send. Only reads are of that kind here. Every other command needs a member's signature and succeeds only
-        // once, so it cannot flood the ledger.
+        // The ledger limits the space for unprivileged operations, which any client can send. Only reads are of that
+        // kind here. Every other command needs a member's signature and succeeds only once, so it cannot flood the
+        // ledger.
         WasLastPrivileged = command is not ReadMember;
         if (command is RequestCheckpoint)
             CheckpointRequestedAt = context.Sequence;
@@ -155,7 +147,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             RenewVotingKey renew => Renew(member, renew, now),
             _ => Declare(member, (DeclareProgram)command),
         };
-        return command is Respond { Id: var id } ? Proposal.ProposerOf(id) : member.Name;
+        return command is Respond { Id: var id } ? ConfigurationProposal.ProposerOf(id) : member.Name;
     }
 
     private ClusterConfiguration? Open(Member member, Propose propose, Instant now)
@@ -174,13 +166,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         var next = Check(current, propose.Changes);
         RequireNewKeys(next, propose.Proofs);
         RequireNewClients(next, propose.ClientProofs);
-        var proposal = new Proposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
+        var proposal = new ConfigurationProposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
         return Update(record with { Proposals = record.Proposals + 1 }, proposal.BeginRound(current, now));
     }
 
     private ClusterConfiguration? Count(Member member, Respond respond, Instant now)
     {
-        var record = Load(Proposal.ProposerOf(respond.Id));
+        var record = Load(ConfigurationProposal.ProposerOf(respond.Id));
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
             throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
         if (respond.Response == ProposalResponse.Ready)
@@ -200,10 +192,15 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     /// <summary>
     /// Counts a silo's response that it is ready to run the proposed configuration. An old response does not show that
-    /// the silo is still running, so all responses must arrive within one round of <see cref="Proposal.RoundLength"/>.
+    /// the silo is still running, so all responses must arrive within one round of <see cref="ConfigurationProposal.RoundLength"/>.
     /// A later response starts a new round, in which the silos must respond again.
     /// </summary>
-    private Proposal CountReady(Member member, Proposal proposal, byte[] signature, Instant now)
+    private ConfigurationProposal CountReady(
+        Member member,
+        ConfigurationProposal proposal,
+        byte[] signature,
+        Instant now
+    )
     {
         if (proposal.Round is not { } round)
             throw new OperationRejectedException($"A silo can be ready for {proposal.Id} only once it is approved.");
@@ -218,7 +215,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             IsSigned(SigningInput.Ready(current, proposal), identity, signature),
             $"This is not signed for this round with the identity key that {member.Name} is to have."
         );
-        return now > new Instant(round).Plus(Proposal.RoundLength)
+        return now > new Instant(round).Plus(ConfigurationProposal.RoundLength)
             ? proposal.BeginRound(current, now)
             : proposal with
             {
@@ -230,7 +227,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     /// Stores a proposal. If the proposal has enough approvals and ready silos, ends the epoch and returns the next
     /// configuration.
     /// </summary>
-    private ClusterConfiguration? Update(MemberRecord record, Proposal proposal)
+    private ClusterConfiguration? Update(MemberRecord record, ConfigurationProposal proposal)
     {
         Write(record with { Open = proposal, Outcome = null });
         ChargeConfiguration(proposal.Changes);

@@ -4,9 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// A checkpoint with a quorum's signatures (a certificate), in the form that files use. Verifying it requires the
-/// configuration of its epoch, which is a period with one set of keys and members. A member is an organisation that
-/// runs one replica.
+/// A checkpoint with its certificate, in the form that files use. Verifying it requires the configuration of its epoch.
 /// </summary>
 /// <param name="Signatures">
 /// The signatures of a quorum's CHECKPOINT messages, by member name. Empty for the initial state of an epoch.

@@ -1,18 +1,18 @@
 namespace OrleansPbft.Services;
 
-/// <summary>One organisation of a cluster, with its replica.</summary>
+/// <summary>An organisation that runs one replica of a cluster.</summary>
 /// <param name="Address">Where the member's silo listens for peers and clients.</param>
 /// <param name="AdminKey">
-/// The administrator's key, which signs the cluster's first configuration, approves proposals to change the
-/// configuration, and replaces the voting key.
+/// The administrator's key, which signs the founding document, approves configuration proposals, and replaces the
+/// voting key.
 /// </param>
 /// <param name="IdentityKey">
 /// Authenticates the member's silo in TLS, and signs the silo's statement that it is ready for a proposed
 /// configuration.
 /// </param>
 /// <param name="VotingKey">
-/// Signs the replica's protocol messages. The private key is stored only with the write-ahead log of the replica's
-/// votes. So a replica that loses the log also loses the key, and cannot contradict votes that it has forgotten.
+/// Signs the replica's protocol messages. The private key is stored only with the replica's journal. So a replica that
+/// loses the journal also loses the key, and cannot contradict votes that it has forgotten.
 /// </param>
 internal sealed record Member(
     string Name,
@@ -54,7 +54,7 @@ internal static class Setting
     /// </summary>
     public const string Imported = "import";
 
-    // These are prefixes. The name of an option, a client, a domain or a part of the replicated code follows.
+    // These are prefixes. The name of an option, a client, a domain or a part of the program follows.
     public const string Option = "option:";
     public const string Client = "client:";
     public const string Domain = "domain:";

@@ -4,10 +4,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// The public file with which an organisation founds or joins a cluster. The organisation then is a member, and runs
-/// one replica.
-/// </summary>
+/// <summary>The public file with which an organisation founds or joins a cluster.</summary>
 /// <param name="Address">Where the member's silo listens, as host:port.</param>
 /// <param name="AdminKey">
 /// The public key with which the member's administrator approves changes of the configuration. <see cref="Member"/>

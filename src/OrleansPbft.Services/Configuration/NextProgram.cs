@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The file that names the build which a silo's operator has checked and installed for an upgrade.</summary>
+/// <summary>The file that names the program that a silo's operator has checked and installed for an upgrade.</summary>
 internal static class NextProgram
 {
     /// <summary>Reads the settings that name the build; null if there is no such file.</summary>

@@ -1,8 +1,7 @@
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Compares two builds of the replicated code. Each build is given as settings that map its parts to digests or
-/// versions.
+/// Compares two programs. Each program is given as settings that map its parts to digests or versions.
 /// </summary>
 internal static class ProgramDifference
 {

@@ -7,8 +7,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The hash of a statement that a member (an organisation that runs one replica) signs, mostly about the configuration.
-/// Each kind of statement has its own tag, so a signature of one kind is never valid for another kind.
+/// The hash of a statement that a member signs, mostly about the configuration. Each kind of statement has its own tag,
+/// so a signature of one kind is never valid for another kind.
 /// </summary>
 internal readonly struct SigningInput
 {
@@ -16,7 +16,7 @@ internal readonly struct SigningInput
 
     private SigningInput(Digest hash) => _hash = hash;
 
-    /// <summary>The statement with which an administrator approves the cluster's first configuration.</summary>
+    /// <summary>The statement with which an administrator approves the founding document.</summary>
     public static SigningInput Founding(ClusterConfiguration founding) => Of("found", founding.Digest.ToHex());
 
     /// <summary>
@@ -49,15 +49,14 @@ internal readonly struct SigningInput
     /// <summary>
     /// The statement that a silo is ready to run a proposed configuration. It covers the current configuration and the
     /// time at which the cluster began to collect these statements, so an old statement cannot be replayed. The silo
-    /// signs with the identity key (its TLS key) that it has in the proposed configuration.
+    /// signs with the identity key that it has in the proposed configuration.
     /// </summary>
-    public static SigningInput Ready(ClusterConfiguration current, Proposal proposal) =>
+    public static SigningInput Ready(ClusterConfiguration current, ConfigurationProposal proposal) =>
         Of("Ready", current.Digest.ToHex(), proposal.Id, proposal.Changes.Digest.ToHex(), Text(proposal.Round ?? 0));
 
     /// <summary>
-    /// The statement with which an administrator names the next voting key, with which the member's replica will sign
-    /// its messages. The statement is valid only in the current configuration, for a short period from
-    /// <paramref name="time"/>.
+    /// The statement with which an administrator names the next voting key. The statement is valid only in the current
+    /// configuration, for a short period from <paramref name="time"/>.
     /// </summary>
     public static SigningInput Renewal(ClusterConfiguration current, string key, long time) =>
         Of("renew", current.Digest.ToHex(), key, Text(time));

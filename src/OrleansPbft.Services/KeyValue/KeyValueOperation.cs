@@ -9,7 +9,7 @@ namespace OrleansPbft;
 /// <para>Use these methods to submit several operations in one request. For single operations, <c>KeyValueClient</c> is
 /// simpler.</para>
 /// <para>The format is opcode (u8) ‖ key or prefix (u16 length ‖ bytes) ‖ the opcode's fields, little-endian
-/// (docs/reference/wire-format.md). These methods throw only for arguments that the format cannot hold. The store
+/// (see <c>pbft docs wire-format</c>). These methods throw only for arguments that the format cannot hold. The store
 /// enforces its own, lower limits when it executes the operation.</para>
 /// </remarks>
 /// <example>

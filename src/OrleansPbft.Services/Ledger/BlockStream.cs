@@ -5,7 +5,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// An append-only byte stream that is stored as fixed-size blocks in a table of the replicated state, with one block in
-/// each row (key-value pair). Old blocks can be dropped. Not thread-safe.
+/// each row. Old blocks can be dropped. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// The key of a block is the stream's id (u8) ‖ the block's number (i64, big-endian). One row holds the data of

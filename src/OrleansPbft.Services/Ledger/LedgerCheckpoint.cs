@@ -10,8 +10,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The size and Merkle root of the ledger (the cluster's log of executed operations), as a signed note
-/// (c2sp.org/tlog-checkpoint, c2sp.org/signed-note). This is not a PBFT checkpoint.
+/// The size and Merkle root of the ledger, as a signed note (c2sp.org/tlog-checkpoint, c2sp.org/signed-note). This is
+/// not a PBFT checkpoint.
 /// </summary>
 /// <remarks>
 /// A note is a short text, followed by signatures. Its first line, the origin, names the log. Every key is named after
@@ -49,7 +49,7 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 
     /// <summary>
     /// The name of a cluster's log. The name survives changes of the configuration. A cluster that is founded anew from
-    /// a backup gets a new name.
+    /// a backup file gets a new name.
     /// </summary>
     public static string OriginOf(ClusterId cluster) => $"orleanspbft/{cluster}";
 
@@ -177,8 +177,8 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 }
 
 /// <summary>
-/// Parses and formats the text fields of ledger checkpoints, and of receipts, which prove that the ledger contains an
-/// operation. Only the canonical spelling of a value is accepted.
+/// Parses and formats the text fields of ledger checkpoints and receipts. Only the canonical spelling of a value is
+/// accepted.
 /// </summary>
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding

@@ -4,11 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md). The ledger is a Merkle
-/// log of ordered operations. An entry's body is one operation and its result, and the entry's leaf has the body's
-/// hash.
-/// </summary>
+/// <summary>An operation of the <see cref="LedgerService"/>, as JSON (docs/reference/ledger-format.md).</summary>
 [JsonDerivedType(typeof(ReadLedgerRange), "range")]
 [JsonDerivedType(typeof(ReadTiles), "tiles")]
 [JsonDerivedType(typeof(ReadEntry), "entry")]
@@ -39,8 +35,8 @@ internal abstract record LedgerCommand
 internal sealed record ReadLedgerRange : LedgerCommand;
 
 /// <summary>
-/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). A tile is a block of up
-/// to 256 hashes. The result is truncated if the range does not fit in a reply.
+/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). The result is truncated
+/// if the range does not fit in a reply.
 /// </summary>
 /// <param name="Level">The level of the hash tiles, or null for the blocks of encoded leaves.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;

@@ -3,10 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>
-/// The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md). The ledger is the
-/// cluster's log of ordered operations.
-/// </summary>
+/// <summary>The leaf of the ledger's Merkle tree for one operation (docs/reference/ledger-format.md).</summary>
 /// <remarks>
 /// Encoded: version (u8) ‖ sequence number (i64) ‖ time (i64) ‖ client ‖ SHA-256 of the <see cref="LedgerBody"/>.
 /// </remarks>

@@ -9,8 +9,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// The ledger: the replicated service that records ordered operations in a Merkle log (ADR 0055). It answers queries
-/// for entries, for inclusion proofs, and for the entries that changed a key of the key-value store. An entry's body is
-/// the operation and its result, with a salt that keeps outsiders from guessing the body from its public hash.
+/// for entries, for inclusion proofs, and for the entries that changed a key of the key-value store.
 /// </summary>
 /// <remarks>
 /// All replicas give the same answers, except to <see cref="SignCheckpoint"/>. That command works only as an unordered

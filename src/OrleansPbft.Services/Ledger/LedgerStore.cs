@@ -4,9 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The replicated state of the ledger, the log whose entries are the ordered operations. It holds the Merkle tree, the
-/// entries' bodies (operation and result), and an index of the keys that each entry changed. Not
-/// thread-safe.
+/// The replicated state of the ledger. It holds the Merkle tree, the entries' bodies, and an index of the keys that
+/// each entry changed. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// The state consists of append-only streams. The blocks of <see cref="Hashes"/> and <see cref="Leaves"/> are the tiles
@@ -118,8 +117,7 @@ internal sealed class LedgerStore : MerkleLog
     private BlockStream Positions => _streams[Levels + 4];
 
     /// <summary>
-    /// Opens the ledger in a table (a key-value map of the replicated state), and takes ownership of the table. Returns
-    /// null if the table does not hold a ledger.
+    /// Opens the ledger in a table, and takes ownership of the table. Returns null if the table does not hold a ledger.
     /// </summary>
     /// <exception cref="DamagedStateException">The table's stored data cannot be read.</exception>
     public static LedgerStore? Open(StateTable table) =>

@@ -8,13 +8,8 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The metadata at the start of a backup, which precedes the chunks (separately verifiable parts) of the state.
-/// </summary>
-/// <param name="Cluster">
-/// The cluster file, which is the certified history of the cluster's configurations, up to the epoch (period with one
-/// configuration) of the state.
-/// </param>
+/// <summary>The metadata at the start of a backup file, which precedes the chunks of the state.</summary>
+/// <param name="Cluster">The cluster file up to the epoch of the state.</param>
 internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
 
 [JsonSourceGenerationOptions(
@@ -29,8 +24,8 @@ internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState Sta
 internal sealed partial class BackupJson : JsonSerializerContext;
 
 /// <summary>
-/// A backup: the replicated state at one checkpoint, with the certificates that prove the state. The file is read and
-/// written as a stream (docs/reference/cluster-file.md#backups).
+/// A <em>backup file</em>: the replicated state at one checkpoint, with the certificates that prove the state. The file
+/// is read and written as a stream (docs/reference/cluster-file.md#backups).
 /// </summary>
 /// <remarks>
 /// The first line names the format. Frames of length (u32) ‖ bytes follow: the <see cref="BackupHead"/> as JSON, a
@@ -71,20 +66,20 @@ internal sealed class BackupFile : IDisposable
     }
 
     /// <summary>
-    /// The cluster's history according to the backup. The caller must compare its id with a trusted id, because anybody
-    /// can create a valid backup of a cluster of their own.
+    /// The cluster file in the backup file. The caller must compare its id with a trusted id, because anybody can
+    /// create a valid backup file of a cluster of their own.
     /// </summary>
     public ClusterFile Cluster { get; }
 
     public CheckpointId Id { get; }
 
     /// <summary>
-    /// The names of the organisations whose replicas signed the checkpoint. May be empty for the initial state of an
-    /// epoch, which the cluster file proves.
+    /// The names of the members whose replicas signed the checkpoint. May be empty for the initial state of an epoch,
+    /// which the cluster file proves.
     /// </summary>
     public string[] Signers { get; }
 
-    /// <summary>Reads and verifies the state's key-value entries.</summary>
+    /// <summary>Reads and verifies the state's rows.</summary>
     public StateReader State { get; }
 
     private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
@@ -92,7 +87,7 @@ internal sealed class BackupFile : IDisposable
     /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
     private static ReadOnlySpan<long> CandidateVersions => [3, 4];
 
-    /// <summary>Opens a file, and verifies everything but the state's key-value entries.</summary>
+    /// <summary>Opens a file, and verifies everything but the state's rows.</summary>
     /// <param name="isCertified">
     /// False to accept the output of an offline disaster recovery, which nobody has signed yet.
     /// </param>
@@ -113,7 +108,7 @@ internal sealed class BackupFile : IDisposable
         }
     }
 
-    /// <summary>Makes the bytes of a backup, piece by piece.</summary>
+    /// <summary>Makes the bytes of a backup file, piece by piece.</summary>
     /// <param name="cluster">The cluster, up to the epoch of the state.</param>
     /// <param name="chunks">The result of <see cref="StateSnapshot.ReadAll"/>.</param>
     public static IEnumerable<ReadOnlyMemory<byte>> Encode(

@@ -45,8 +45,8 @@ internal sealed class DirectoryStorage(string path) : IJournalStorage
     public IStorageEngine CreateEngine(bool isReadOnly = false) => new RocksEngine(Name, isReadOnly);
 
     /// <remarks>
-    /// Subdirectories are kept, because they hold the copies of the write-ahead log that were saved for diagnosis when
-    /// the replica's state differed from a quorum's state.
+    /// Subdirectories are kept, because they hold the copies of the journal that were saved for diagnosis when the
+    /// replica's state differed from a quorum's state.
     /// </remarks>
     public void DeleteAll()
     {

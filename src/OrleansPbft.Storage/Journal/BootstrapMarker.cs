@@ -1,8 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// A marker file that says that a replica is new, and has never had a journal (a write-ahead log of its votes).
-/// </summary>
+/// <summary>A marker file that says that a replica is new, and has never had a journal.</summary>
 /// <remarks>
 /// The marker is created with the keys, and deleted as soon as the journal exists. A directory with neither a journal
 /// nor the marker has therefore lost its journal, and its replica may have forgotten votes.

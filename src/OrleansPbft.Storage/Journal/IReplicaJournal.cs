@@ -3,7 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The write-ahead log of one replica, which makes the replica's proposals and votes durable before they are sent.
+/// The <em>journal</em>: the write-ahead log of one replica, which makes the replica's proposals and votes durable
+/// before they are sent.
 /// </summary>
 internal interface IReplicaJournal
 {
@@ -18,9 +19,8 @@ internal interface IReplicaJournal
     Action<SequenceNumber> OnStateSaved { get; set; }
 
     /// <summary>
-    /// True if changed rows (key-value entries) of the replicated state are queued for the state database, which is
-    /// separate from the log. <see cref="Flush"/> writes the rows after the records, but need not make the rows
-    /// durable.
+    /// True if changed rows of the replicated state are queued for the state database, which is separate from the
+    /// journal. <see cref="Flush"/> writes the rows after the records, but need not make the rows durable.
     /// </summary>
     bool HasUnwrittenRows => false;
 

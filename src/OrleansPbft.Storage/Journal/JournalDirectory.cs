@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Holds the exclusive lock on one replica's journal (write-ahead log), until disposal or the end of the process.
-/// Thread-safe.
+/// Holds the exclusive lock on one replica's journal, until disposal or the end of the process. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Two writers of one journal could cast conflicting votes. The file lock keeps other processes out. Within this
@@ -14,8 +13,8 @@ namespace OrleansPbft.Storage;
 /// </remarks>
 internal sealed class JournalDirectory : IDisposable
 {
-    // Each epoch (period with one cluster configuration) has its own journal. Its first segment file is small, because
-    // clients wait during an epoch change while that file is preallocated.
+    // Each epoch has its own journal. Its first segment file is small, because clients wait during an epoch change
+    // while that file is preallocated.
     private const int FirstSegmentBytes = 256 << 10;
 
     private readonly IJournalStorage _storage;

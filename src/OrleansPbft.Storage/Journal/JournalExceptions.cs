@@ -83,10 +83,7 @@ internal sealed class JournalFailedException(string directory, Exception innerEx
 internal sealed class JournalFencedException(long fencingToken, long newest)
     : JournalException(
         $"The journal was opened again: fencing token {fencingToken} was superseded by {newest}. Whoever still holds the earlier one must not send anything more."
-    )
-{
-    public long FencingToken { get; } = fencingToken;
-}
+    );
 
 /// <summary>Another process holds the journal's lock.</summary>
 internal sealed class JournalInUseException(string directory, string holder)
@@ -116,7 +113,7 @@ internal sealed class JournalOutOfSpaceException : JournalException
         : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }
 
     /// <summary>
-    /// The disk is too full to open the journal. Opening needs room for a copy of the journal's last file (segment).
+    /// The disk is too full to open the journal. Opening needs room for a copy of the journal's last segment.
     /// </summary>
     public static JournalOutOfSpaceException AtStart(string directory, int segmentBytes, Exception cause) =>
         new(

@@ -3,8 +3,7 @@ using System.Security.Cryptography;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The tuning options of a journal: a replica's write-ahead log, whose files are called segments. The options are not
-/// part of the file format, so they may change at a restart.
+/// The tuning options of a journal. The options are not part of the file format, so they may change at a restart.
 /// </summary>
 internal sealed record JournalOptions
 {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Enforces the write-ahead rule for a replica's effects (the actions that its state machine asks for): no message is
-/// sent before the journal records that it relies on are durable.
+/// Enforces the write-ahead rule for a replica's effects: no message is sent before the journal records that it relies
+/// on are durable.
 /// </summary>
 /// <remarks>
 /// <para>A reply to a client need not wait for the Committed record. Every replica of the committing quorum flushed the

@@ -3,14 +3,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// The write-ahead log of one replica, as opened by <see cref="JournalDirectory.Open"/>. Thread-safe.
-/// </summary>
+/// <summary>The journal of one replica, as opened by <see cref="JournalDirectory.Open"/>. Thread-safe.</summary>
 /// <remarks>
 /// An append only copies the record into memory. A flush is a group commit: it writes all appended records and flushes
-/// the disk once, on the calling thread. The state's rows (key-value entries) are in a separate database. In the
-/// background, the journal saves snapshots: it flushes that database at a checkpoint, so that older records can be
-/// deleted.
+/// the disk once, on the calling thread. The state's rows are in a separate database. In the background, the journal
+/// saves snapshots, so that older records can be deleted.
 /// </remarks>
 internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 {
@@ -124,10 +121,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             throw refusal;
     }
 
-    /// <summary>
-    /// Flushes the appended records, writes a mark (an empty record that says that all earlier records are durable),
-    /// and closes the files.
-    /// </summary>
+    /// <summary>Flushes the appended records, writes a mark, and closes the files.</summary>
     public void Dispose() => End(JournalState.Closed, cause: null);
 
     /// <summary>
@@ -290,8 +284,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     }
 
     /// <summary>
-    /// Writes a mark that says that the flushed records are durable, deletes obsolete segments, and starts a due
-    /// snapshot. With <see cref="JournalOptions.Inline"/>, the snapshot is saved on this thread.
+    /// Writes a mark, deletes obsolete segments, and starts a due snapshot. With <see cref="JournalOptions.Inline"/>,
+    /// the snapshot is saved on this thread.
     /// </summary>
     private void AfterFlush()
     {

@@ -6,12 +6,12 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Collects what the journals and backups in a disaster recovery claim about one epoch (a period with one cluster
-/// configuration), and decides which claims are proven. Up to f sources may lie.
+/// Collects what the journals and backup files in a disaster recovery claim about one epoch, and decides which claims
+/// are proven. Up to f sources may lie.
 /// </summary>
 /// <remarks>
-/// A journal is one replica's write-ahead log. Journals are counted by the replica id that they claim. So copies of a
-/// journal count once, and a forged journal with another replica's id still adds at most one vote.
+/// Journals are counted by the replica id that they claim. So copies of a journal count once, and a forged journal with
+/// another replica's id still adds at most one vote.
 /// </remarks>
 internal sealed class EpochLog(ClusterConfiguration configuration)
 {
@@ -105,8 +105,8 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     }
 
     /// <summary>
-    /// Returns true if a saved state's header, which contains the hashes of its data, matches the digest of a certified
-    /// checkpoint. The state's data can then be verified against that header.
+    /// Returns true if a saved state's header matches the digest of a certified checkpoint. The state's data can then
+    /// be verified against that header.
     /// </summary>
     public bool Proves(StateSnapshot state) =>
         _certified.Contains(IdOf(state)) && state.Header.ComputeDigest(Digest.Zero, state.Sequence) == state.Digest;
@@ -227,7 +227,7 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     private readonly record struct Claim(string Source, ReplicaId Replica, View View, Digest Digest, bool IsCommitted);
 }
 
-/// <summary>The batch that a recovery takes for a sequence number.</summary>
+/// <summary>The batch that a disaster recovery takes for a sequence number.</summary>
 /// <param name="IsCommitted">True if any journal says that the batch has committed.</param>
 /// <param name="IsConfirmed">True if the journals of f + 1 replicas have the batch at that sequence number.</param>
 /// <param name="Sources">The journals that have committed this batch, or prepared it last.</param>

@@ -5,13 +5,13 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// A job that the console (the <c>pbft</c> command) delegates to the silo's executable, because only that executable
-/// has the application's code. The console saves the task in a directory, and passes the directory in the environment
-/// variable <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
+/// A job that the console delegates to the silo's executable, because only that executable has the application's code.
+/// The console saves the task in a directory, and passes the directory in the environment variable
+/// <see cref="Variable"/>. The executable then runs the task instead of starting a silo.
 /// </summary>
 /// <param name="IsRecovery">
-/// True to rebuild the state from the backup and write-ahead logs in <c>Sources</c>, and write it to
-/// <see cref="StateFile"/>. False to check only that the executable's code can read the backup.
+/// True to rebuild the state from the backup file and journals in <c>Sources</c>, and write it to
+/// <see cref="StateFile"/>. False to check only that the executable's code can read the backup file.
 /// </param>
 internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 {
@@ -25,7 +25,7 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 
     /// <summary>
     /// If the task imports exported data into a new cluster, the path of the JSON Lines file with that data. The task's
-    /// directory then contains the new cluster's configuration file.
+    /// directory then contains the cluster file of the new cluster.
     /// </summary>
     public string? Import { get; init; }
 

@@ -40,7 +40,7 @@ internal sealed class RecoveryStorage : IDisposable
     public StateSnapshot Assemble(StateSnapshot state)
     {
         IRowReader[] sources = [state.Rows, .. _storages.Select(static storage => storage.Current)];
-        // A state in a working database came from a backup, and was verified when it was copied.
+        // A state in a working database came from a backup file, and was verified when it was copied.
         var isOwn = _own.Contains(state.Storage);
         return isOwn
             ? state

@@ -4,16 +4,16 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The inputs of a recovery, which are only read.</summary>
-/// <param name="Backup">The path of a backup; null for none.</param>
-/// <param name="Journals">The directories with the journals (write-ahead logs) of stopped replicas.</param>
+/// <summary>The inputs of a disaster recovery, which are only read.</summary>
+/// <param name="Backup">The path of a backup file; null for none.</param>
+/// <param name="Journals">The directories with the journals of stopped replicas.</param>
 /// <param name="Skipped">The sequence numbers whose batches are left out.</param>
 /// <param name="Until">The last sequence number to execute; null for all that are found.</param>
 internal sealed record RecoverySources(string? Backup, string[] Journals, long[] Skipped, long? Until);
 
 /// <summary>
-/// Rebuilds the newest possible state from a backup and the surviving journals, when the cluster cannot continue (ADR
-/// 0050).
+/// <em>Disaster recovery</em>: rebuilds the newest possible state from a backup file and the surviving journals, when
+/// the cluster cannot continue (ADR 0050).
 /// </summary>
 /// <remarks>
 /// If at most f journals lie, the result is a certified state plus calls that their clients really sent. The report
@@ -41,8 +41,8 @@ internal sealed class StateRecovery
             clusters.Add(Read(backup, () => ReadBackup(backup)));
         Cluster = clusters.Aggregate(static (newest, other) => newest.Newest(other));
 
-        // An epoch is a period with one cluster configuration, and its last state is the first state of the next epoch.
-        // The cluster's history proves these states, so they count as certified in both epochs.
+        // An epoch's last state is the first state of the next epoch. The cluster file proves these states, so they
+        // count as certified in both epochs.
         foreach (var configuration in Cluster.Configurations)
         {
             LogOf(configuration).AddCertified(StartOf(configuration.Epoch));

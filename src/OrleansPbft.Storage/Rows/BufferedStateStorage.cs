@@ -6,9 +6,9 @@ namespace OrleansPbft.Storage;
 /// The state storage of a durable replica: a database engine with a queue of pending writes in front. Thread-safe.
 /// </summary>
 /// <remarks>
-/// The engine may make a write durable at any time. So a checkpoint's rows (key-value entries) stay queued until the
-/// journal has the checkpoint's certificate, and only then are released to the engine. Otherwise a crash could leave a
-/// state without its certificate. If the disk is full, the writes stay queued too.
+/// The engine may make a write durable at any time. So a checkpoint's rows stay queued until the journal has the
+/// checkpoint's certificate, and only then are released to the engine. Otherwise a crash could leave a state without
+/// its certificate. If the disk is full, the writes stay queued too.
 /// </remarks>
 internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorage, IDisposable
 {

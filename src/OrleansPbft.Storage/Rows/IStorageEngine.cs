@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The embedded database that stores the rows (key-value entries) of a replica's state: <see cref="RocksEngine"/>, or a
-/// simulated engine in tests.
+/// The embedded database that stores the rows of a replica's state: <see cref="RocksEngine"/>, or a simulated engine in
+/// tests.
 /// </summary>
 /// <remarks>
 /// <para>The database opens on first use. The engine is thread-safe, but allows only one <see cref="Write"/> at a

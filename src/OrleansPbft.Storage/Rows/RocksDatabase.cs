@@ -7,9 +7,8 @@ using static OrleansPbft.Storage.RocksNative;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// An open RocksDB database. It stores rows (a key, a version and a value) in numbered key spaces, such as one for each
-/// table of the state. A stored key is the key space (u8) ‖ the row's key. A stored value is the row's version (i64) ‖
-/// the row's value.
+/// An open RocksDB database. It stores rows in key spaces, such as one for each table of the state. A stored key is the
+/// key space (u8) ‖ the row's key. A stored value is the row's version (i64) ‖ the row's value.
 /// </summary>
 /// <remarks>
 /// Thread-safe until disposal. <see cref="ExceptionOf"/> lists the exceptions that the methods throw.
@@ -22,11 +21,11 @@ internal sealed class RocksDatabase : IDisposable
     private const long WriteBufferBytes = 16 << 20;
     private const long BlockCacheBytes = 64 << 20;
 
-    // The replica flushes the database after every few MiB of its own write-ahead log (the journal), so level 0 may
-    // collect several small files before a compaction. Indexes and filters are partitioned, and can be evicted from the
-    // block cache. Unpartitioned, their memory would grow with the clients' data: long keys make the index a quarter of
-    // the data. No partition is pinned, because a file keeps its pinned blocks when it moves out of level 0.
-    // Without a limit on open files, a read-only RocksDB 11.12 returns rows that a range has deleted.
+    // The replica flushes the database after every few MiB of its journal, so level 0 may collect several small files
+    // before a compaction. Indexes and filters are partitioned, and can be evicted from the block cache. Unpartitioned,
+    // their memory would grow with the clients' data: long keys make the index a quarter of the data. No partition is
+    // pinned, because a file keeps its pinned blocks when it moves out of level 0. Without a limit on open files, a
+    // read-only RocksDB 11.12 returns rows that a range has deleted.
     private static readonly string Settings = $$"""
         max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;
@@ -47,9 +46,8 @@ internal sealed class RocksDatabase : IDisposable
     private const byte DueSpace = byte.MaxValue;
 
     /// <summary>
-    /// The <see cref="TombstoneIndex"/> lets scans skip runs of tombstones (markers of deleted keys), but has a limited
-    /// size. If it evicts runs with more than this many tombstones between two writes, a full compaction starts, which
-    /// removes the tombstones.
+    /// The <see cref="TombstoneIndex"/> lets scans skip runs of tombstones, but has a limited size. If it evicts runs
+    /// with more than this many tombstones between two writes, a full compaction starts, which removes the tombstones.
     /// </summary>
     private const int MaxEvictedTombstones = 2_000_000;
 

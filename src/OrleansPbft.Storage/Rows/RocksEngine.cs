@@ -3,9 +3,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// Keeps the rows (key-value entries) of a replica's state in RocksDB, in the subdirectory <c>state</c> (ADR 0053).
-/// </summary>
+/// <summary>Keeps the rows of a replica's state in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
 /// <remarks>
 /// <para>A transient read error never loses rows, even if all replicas have the error at the same time.</para>
 /// <para>RocksDB cannot compact a file with a bad block, and stops all writes when it finds such a block. The engine
@@ -170,9 +168,8 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     }
 
     /// <summary>
-    /// Copies all readable rows. An iterator cannot skip a bad block. But the state is divided into key ranges, whose
-    /// first keys are stored in an index, so each range is copied with a new iterator. A bad block then loses only the
-    /// rest of its range.
+    /// Copies all readable rows. An iterator cannot skip a bad block. But the range index has the first key of each
+    /// range, so each range is copied with a new iterator. A bad block then loses only the rest of its range.
     /// </summary>
     private static void CopySound(IRowReader from, RocksDatabase to)
     {
@@ -285,7 +282,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
             throw new IOException(
                 "RocksDB's native library cannot be loaded. Copy all published files: a single-file silo needs its native libraries beside it, "
                     + "unless it is published with IncludeNativeLibrariesForSelfExtract. "
-                    + $"If nothing is missing, see the requirements in docs/reference/platforms.md. {missing.Message}",
+                    + $"If nothing is missing, see the requirements in 'pbft docs platforms'. {missing.Message}",
                 failure
             );
         }
@@ -319,7 +316,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     /// </summary>
     /// <remarks>
     /// Returning to the original is safe. The replica is then in the same situation as after a crash just before the
-    /// salvage, and replays the later batches from its write-ahead log.
+    /// salvage, and replays the later batches from its journal.
     /// </remarks>
     private void ChooseCopyOrOriginal()
     {

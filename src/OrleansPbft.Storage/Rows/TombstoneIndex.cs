@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Remembers the key ranges that contain only tombstones (RocksDB's markers of deleted keys), so that scans can skip
-/// those ranges. An instance describes the database between two writes. Thread-safe.
+/// Remembers the key ranges that contain only tombstones, so that scans can skip those ranges. An instance describes
+/// the database between two writes. Thread-safe.
 /// </summary>
 internal sealed class TombstoneIndex
 {

@@ -21,19 +21,25 @@ const maxCallsInFlight = 16;
 /** For so long after its expiry, the replicas know whether a token has run. */
 const proofSeconds = 12 * 3600;
 
+/** Who signs, through which relay, and for which cluster. */
 export interface SigningClientOptions {
+  /** The keys against which each receipt is verified. */
   readonly cluster: Cluster;
+  /** The user's key, which a domain's authority must have enrolled. */
   readonly signer: Signer;
+  /** A relay of the user's domain. */
   readonly relay: Relay;
   /** For how long after signing the relay can have a call run, from 1 to 300. The default is 60. */
   readonly lifetimeSeconds?: number;
 }
 
+/** The options of anything that waits for the relay. */
 export interface SendOptions {
   /** Ends the wait for the relay, but cannot take a call back. By default, each request waits for 30 s. */
   readonly signal?: AbortSignal;
 }
 
+/** The options of a call that may change a grain. */
 export interface CallOptions extends SendOptions {
   /** 1 to 200 characters; random by default. Of a signer's calls with one id, only the first runs. */
   readonly id?: string;
@@ -51,17 +57,26 @@ type ReadOnlyName<Methods extends Grains[string]> = {
 
 /** One grain. Its methods throw like {@link SigningClient.send}, or a `RelayError` before they have signed anything. */
 export interface Grain<Methods extends Grains[string] = Grains[string]> {
-  /** Signs a call, sends it once, and verifies its outcome. */
+  /**
+   * Signs a call, sends it once, and verifies its outcome.
+   * @param rest The arguments by name, such as `{ cents: 100n }`, and then the {@link CallOptions}.
+   */
   call<Name extends keyof Methods & string>(
     method: Name,
     ...rest: CallParameters<Methods[Name], CallOptions>
   ): Promise<Proven<Methods[Name]['result']>>;
-  /** Calls a `[ReadOnly]` method. That spends no id, and the result is at least as new as this call. */
+  /**
+   * Calls a `[ReadOnly]` method. That spends no id, and the result is at least as new as this call.
+   * @param rest The arguments by name, and then the {@link SendOptions}.
+   */
   read<Name extends ReadOnlyName<Methods>>(
     method: Name,
     ...rest: CallParameters<Methods[Name], SendOptions>
   ): Promise<Proven<Methods[Name]['result']>>;
-  /** Only signs a call, so that its token can be stored before {@link SigningClient.send} sends it. */
+  /**
+   * Only signs a call, so that its token can be stored before {@link SigningClient.send} sends it.
+   * @param rest The arguments by name, and then the {@link CallOptions}.
+   */
   sign<Name extends keyof Methods & string>(
     method: Name,
     ...rest: CallParameters<Methods[Name], CallOptions>
@@ -84,7 +99,10 @@ export class SigningClient<Api extends Grains = Grains> {
   readonly #inFlight = new Semaphore(maxCallsInFlight);
   #relayId: string | undefined;
 
-  /** @throws RangeError if the lifetime is out of range. */
+  /**
+   * @param options The cluster, the user's key and the relay.
+   * @throws RangeError if the lifetime is out of range.
+   */
   constructor({ lifetimeSeconds = defaultLifetimeSeconds, ...options }: SigningClientOptions) {
     if (!(lifetimeSeconds >= 1 && lifetimeSeconds <= maxLifetimeSeconds))
       throw new RangeError(`lifetimeSeconds must be from 1 to ${maxLifetimeSeconds}, not ${lifetimeSeconds}.`);

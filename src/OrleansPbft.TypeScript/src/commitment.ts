@@ -18,6 +18,7 @@ export interface Opening {
 /** A salted SHA-256 that binds its committer to a secret value, in 64 hexadecimal digits, as grains take it. */
 export type Commitment = string;
 
+/** Makes and checks commitments. */
 export const Commitment = {
   /** Returns 32 random bytes. `JSON.stringify` writes them as base64, which {@link create} and grains accept. */
   newSalt(): Bytes {
@@ -27,6 +28,7 @@ export const Commitment = {
 
   /**
    * Computes the same commitment as `Commitment.Create` in .NET.
+   * @param opening The salt, the grain, the committer and the value.
    * @throws RangeError if the salt does not have 32 bytes, the grain lacks its type, or a string has a lone surrogate.
    * @throws TypeError if a part is neither a string nor a `Uint8Array`.
    */

@@ -1,6 +1,9 @@
 import type { VerifiedReceipt } from './receipt.js';
 
-/** The base of this package's errors. A wrong argument raises a `TypeError` or a `RangeError` instead. */
+/**
+ * The base of this package's errors. A wrong argument raises a `TypeError` or a `RangeError` instead.
+ * @hideconstructor
+ */
 export abstract class PbftError extends Error {}
 
 /** A receipt or a cluster file is malformed, or does not prove what it should. */
@@ -39,10 +42,14 @@ export class OutcomeUnknownError extends PbftError {
   }
 }
 
-/** A receipt proves that the signed call has changed no grain, and never will. */
+/**
+ * A receipt proves that the signed call has changed no grain, and never will.
+ * @hideconstructor
+ */
 export abstract class CallError extends PbftError {
   constructor(
     message: string,
+    /** The proof of this outcome. */
     readonly receipt: VerifiedReceipt,
   ) {
     super(message);
@@ -66,6 +73,7 @@ export class CallFailedError extends CallError {
   constructor(
     message: string,
     receipt: VerifiedReceipt,
+    /** What the grain has thrown, if the receipt has its class. */
     readonly exception: GrainException | undefined,
   ) {
     super(message, receipt);

@@ -1,4 +1,4 @@
-// The rules are in docs/reference/signed-calls.md.
+// The rules are in docs/reference/signed-call-format.md.
 import { decodeJwt } from 'jose';
 import { areEqual, check, fromUtf8, toUtf8 } from './bytes.js';
 import type { Cluster } from './cluster.js';

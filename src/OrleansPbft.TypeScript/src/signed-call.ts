@@ -1,4 +1,4 @@
-// The formats are in docs/reference/signed-calls.md.
+// The formats are in docs/reference/signed-call-format.md.
 import { base64url } from 'jose';
 import { type Bytes, check, concat, fromUtf8, toHex } from './bytes.js';
 import { computeId } from './crypto.js';

@@ -30,6 +30,7 @@ export class Signer {
 
   /**
    * Signs with WebCrypto keys.
+   * @param keys Such as those from {@link generateKeyPair}.
    * @throws TypeError unless they are keys for ECDSA with P-256.
    */
   static fromKeyPair({ publicKey, privateKey }: CryptoKeyPair): Promise<Signer> {

@@ -1,4 +1,4 @@
-// Runs in Node.js and in the browser. docs/reference/signed-calls.md describes the vectors.
+// Runs in Node.js and in the browser. docs/reference/signed-call-format.md describes the vectors.
 import {
   CallError,
   Cluster,

@@ -4,8 +4,8 @@ using Mono.Cecil.Cil;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Decides whether grains may call a library that is not woven, which means that the build has added no work counters
-/// to it. They may call code without loops, recursion, new arrays, and calls that need a charge or a replacement.
+/// Decides whether grains may call a library that is not woven. They may call code without loops, recursion, new
+/// arrays, and calls that need a charge or a replacement.
 /// </summary>
 internal sealed class UnwovenCode(ModuleDefinition project, TypeHierarchy types, RuntimeLibrary runtime)
 {

@@ -4,9 +4,7 @@ using Mono.Cecil.Rocks;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>
-/// Weaves an assembly: rewrites each method to count its work, and to call .NET as AllowList.txt prescribes.
-/// </summary>
+/// <summary>Weaves each method of an assembly, as AllowList.txt prescribes.</summary>
 internal sealed class ModuleRewriter(ModuleDefinition module, RuntimeLibrary runtime)
 {
     private const string Marker = "OrleansPbft.Counted";

@@ -167,7 +167,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
     [Theory]
     [InlineData(1280, 800)]
     [InlineData(390, 844)]
-    public async Task Whoever_breaks_a_replica_or_puts_a_key_sees_the_effect_without_scrolling(int width, int height)
+    public async Task The_effect_of_a_fault_or_a_put_is_visible_without_scrolling(int width, int height)
     {
         await using var page = await browser.OpenAsync(
             fixture.Silo.Address,

@@ -9,7 +9,7 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 public sealed class RestartTests(BrowserFixture browser)
 {
     [Fact]
-    public async Task The_page_reports_that_the_silo_is_away_and_reconnects_after_a_restart()
+    public async Task The_page_reports_that_the_silo_is_down_and_reconnects_after_a_restart()
     {
         await using var first = await SiloProcess.StartAsync();
         await using var page = await browser.OpenAsync(first.Address);

@@ -118,7 +118,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         var arrows = file.Descendants(Svg + "g")
             .Where(static group => group.Attribute("data-kind") is not null)
             .ToArray();
-        Assert.Equal(DashboardPage.MessagesOf(4).Sum(static one => one.Count), arrows.Length);
+        Assert.Equal(DashboardPage.MessagesOf(4).Sum(static messages => messages.Count), arrows.Length);
         Assert.All(arrows, static arrow =>
             Assert.StartsWith("rgb", arrow.Element(Svg + "path")!.Attribute("stroke")!.Value, StringComparison.Ordinal)
         );
@@ -134,7 +134,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         await page.Page.Locator("#message-table summary").ClickAsync();
 
         await Expect(page.Page.Locator("#message-rows tr"))
-            .ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static one => one.Count));
+            .ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static messages => messages.Count));
         await Expect(page.Page.Locator("#message-rows tr").First).ToContainTextAsync("request");
     }
 

@@ -72,7 +72,7 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
     }
 
     private static Link[] Between(int[] some, int[] others) =>
-        [.. some.SelectMany(one => others.SelectMany(other => (Link[])[new(one, other), new(other, one)]))];
+        [.. some.SelectMany(member => others.SelectMany(other => (Link[])[new(member, other), new(other, member)]))];
 
     private bool Fits(FaultKind kind, List<Fault> others) =>
         !others.Exists(other =>
@@ -99,7 +99,8 @@ internal sealed class Generator(int seed, FaultKind[] kinds)
                 || member == (_liar ?? member)
             )
             .Where(member =>
-                kind != FaultKind.LostDisk || _lostDisks.Count(one => one == member) < RenewVotingKey.MaxPerDay
+                kind != FaultKind.LostDisk
+                || _lostDisks.Count(affected => affected == member) < RenewVotingKey.MaxPerDay
             );
 
     private Fault Draw(FaultKind kind, List<Fault> others)

@@ -22,7 +22,7 @@ public sealed class GeneratorTests
         Assert.NotEqual(Describe(1), Describe(2));
 
         static string Describe(int seed) =>
-            string.Join('\n', FaultsOf(HourOf(seed)).Select(static one => $"{one} {one.Duration}"));
+            string.Join('\n', FaultsOf(HourOf(seed)).Select(static fault => $"{fault} {fault.Duration}"));
     }
 
     [Fact]
@@ -33,7 +33,7 @@ public sealed class GeneratorTests
             HashSet<int> faulty = [];
             foreach (var round in HourOf(seed))
             {
-                if (round.Faults.SingleOrDefault(static one => one.Kind.CountsAsFaulty()) is not { } fault)
+                if (round.Faults.SingleOrDefault(static candidate => candidate.Kind.CountsAsFaulty()) is not { } fault)
                     continue;
                 if (!fault.Kind.ChangesMembers())
                     faulty.UnionWith(fault.Targets);
@@ -50,11 +50,11 @@ public sealed class GeneratorTests
     public void No_member_loses_more_disks_than_it_may_replace_keys()
     {
         var losses = FaultsOf(new Generator(1, [FaultKind.LostDisk]).Rounds().Take(20))
-            .CountBy(static one => one.Targets[0]);
+            .CountBy(static fault => fault.Targets[0]);
 
         Assert.Equal(
             Enumerable.Repeat(RenewVotingKey.MaxPerDay, Federation.Replicas),
-            losses.Select(static one => one.Value)
+            losses.Select(static loss => loss.Value)
         );
     }
 

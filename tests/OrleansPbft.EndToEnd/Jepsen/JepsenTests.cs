@@ -24,7 +24,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
     private readonly History _history = new();
 
     [Fact]
-    public async Task A_federation_stays_correct_under_a_nemesis_and_its_probes_tell_the_truth()
+    public async Task A_federation_stays_correct_under_a_nemesis_and_its_probes_are_accurate()
     {
         if (Testbed.FindMissing() is { } missing)
             Requires.Missing("testbed", missing);
@@ -63,33 +63,36 @@ public sealed class JepsenTests(ITestOutputHelper output)
             .. probeChecker.Check(),
         ];
         Dictionary<string, long> occurred = new(
-            probeChecker.Seen.Select(static one => KeyValuePair.Create($"{one.Key}", (long)one.Value))
+            probeChecker.Seen.Select(static seen => KeyValuePair.Create($"{seen.Key}", (long)seen.Value))
         )
         {
             ["ByzantineActs"] = nemesis.ByzantineActs,
             ["NotAgreedCalls"] = operations.Count(static operation => operation.IsNotAgreed()),
             ["SupervisorRestarts"] = testbed.Restarts,
-            ["IndeterminateCalls"] = operations.Count(static one => one.Outcome == Outcome.Info),
+            ["IndeterminateCalls"] = operations.Count(static operation => operation.Outcome == Outcome.Info),
         };
-        if (faults.Any(static one => one.Fault.Kind == FaultKind.DamagedState))
+        if (faults.Any(static span => span.Fault.Kind == FaultKind.DamagedState))
             occurred["StatesRepaired"] = nemesis.Repairs;
-        Report($"operations: {Counts(operations.CountBy(static one => one.Outcome))}");
-        Report($"faults: {Counts(faults.CountBy(static one => one.Fault.Kind))}");
+        Report($"operations: {Counts(operations.CountBy(static operation => operation.Outcome))}");
+        Report($"faults: {Counts(faults.CountBy(static span => span.Fault.Kind))}");
         Report($"situations: {Counts(occurred)}");
         if (failure is not null)
             problems.Add(failure.ToString());
         else if (_options.Kinds.Length == Enum.GetValues<FaultKind>().Length)
             problems.AddRange(
                 occurred
-                    .Where(static one => one.Value == 0)
-                    .Select(static one => $"Coverage: {one.Key} never occurred.")
+                    .Where(static counter => counter.Value == 0)
+                    .Select(static counter => $"Coverage: {counter.Key} never occurred.")
             );
         Report(problems is [] ? "valid" : $"invalid\n{string.Join('\n', problems)}");
         Assert.True(problems is [], $"{string.Join('\n', problems)}\nSee {_options.Artifacts}");
     }
 
     private static string Counts<TKey, TCount>(IEnumerable<KeyValuePair<TKey, TCount>> counts) =>
-        string.Join(", ", counts.OrderBy(static one => one.Key).Select(static one => $"{one.Value} {one.Key}"));
+        string.Join(
+            ", ",
+            counts.OrderBy(static count => count.Key).Select(static count => $"{count.Value} {count.Key}")
+        );
 
     private async Task RunAsync(Testbed testbed, Nemesis nemesis, Followers followers, Workload[] workloads)
     {
@@ -103,7 +106,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         foreach (var (index, round) in rounds.Index())
         {
             Report(
-                $"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static one => one.Writes)} writes so far"
+                $"round {index + 1}: members {string.Join(' ', round.Members)}, {workloads.Sum(static workload => workload.Writes)} writes so far"
             );
             await nemesis.RunAsync(round);
             await followers.CheckAsync(_history.Operations);
@@ -125,11 +128,11 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await SaveLinesAsync("probes.jsonl", probes);
         await SaveLinesAsync(
             "nemesis.jsonl",
-            faults.Select(static one => new
+            faults.Select(static span => new
             {
-                one.Began,
-                one.Ended,
-                one.Fault,
+                span.Began,
+                span.Ended,
+                span.Fault,
             })
         );
 

@@ -179,7 +179,9 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         int[] staying =
         [
             .. round.Members.Except(
-                round.Faults.Where(static one => one.Kind.ChangesMembers()).SelectMany(static one => one.Targets)
+                round
+                    .Faults.Where(static fault => fault.Kind.ChangesMembers())
+                    .SelectMany(static fault => fault.Targets)
             ),
         ];
         await RetryAsync(fault, () =>
@@ -189,16 +191,19 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         Assert.True(exitCode == 0, $"Backups: {output}");
         var balances = File.ReadLines(lines)
             .Select(static line => JsonElement.Parse(line))
-            .Where(static one =>
-                one.TryGetProperty("key", out var key)
+            .Where(static row =>
+                row.TryGetProperty("key", out var key)
                 && key.GetString()!.StartsWith("Account/", StringComparison.Ordinal)
             )
             .ToDictionary(
-                static one => one.GetProperty("key").GetString()!["Account/".Length..],
-                static one => one.GetProperty("json").GetProperty("state").GetProperty("1").GetInt64()
+                static row => row.GetProperty("key").GetString()!["Account/".Length..],
+                static row => row.GetProperty("json").GetProperty("state").GetProperty("1").GetInt64()
             );
         Assert.Empty(TransferLoad.FindMissing(before, balances, "Backups"));
-        Assert.Equal(0, balances.Where(static one => char.IsDigit(one.Key[0])).Sum(static one => one.Value));
+        Assert.Equal(
+            0,
+            balances.Where(static balance => char.IsDigit(balance.Key[0])).Sum(static balance => balance.Value)
+        );
         File.Delete(backup);
         File.Delete(lines);
     }
@@ -214,7 +219,9 @@ internal sealed partial class Nemesis(Testbed testbed, History history, Workload
         // A silo that is still ready has not ended yet.
         await Poll.UntilNoneAsync(
             async () =>
-                (await testbed.Federation.StatusAsync()).Replicas.FirstOrDefault(static one => one.State != "Normal")
+                (await testbed.Federation.StatusAsync()).Replicas.FirstOrDefault(static replica =>
+                    replica.State != "Normal"
+                )
                     is { } late
                     ? $"Recovery: {late.Member} is {late.State} after the upgrade."
                     : null,

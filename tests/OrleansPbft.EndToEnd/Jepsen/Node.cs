@@ -29,7 +29,7 @@ internal sealed class Node : IAsyncDisposable
     public static string? FakeTime =>
         Directory
             .GetDirectories("/usr/lib")
-            .Select(static one => $"{one}/faketime/libfaketimeMT.so.1")
+            .Select(static folder => $"{folder}/faketime/libfaketimeMT.so.1")
             .FirstOrDefault(File.Exists);
 
     public int Member { get; }

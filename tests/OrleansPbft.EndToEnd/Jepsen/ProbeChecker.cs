@@ -32,7 +32,7 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
     private static readonly TimeSpan MaxTimestampSkew = TimeSpan.FromSeconds(30);
 
     private readonly Dictionary<Situation, int> _seen = Enum.GetValues<Situation>()
-        .ToDictionary(static one => one, static _ => 0);
+        .ToDictionary(static situation => situation, static _ => 0);
 
     /// <summary>How often <see cref="Check"/> has met each situation.</summary>
     public IReadOnlyDictionary<Situation, int> Seen => _seen;
@@ -53,19 +53,22 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
         var periods = ReadyPeriods().ToArray();
         TimeSpan[] writes =
         [
-            .. history.Where(static one => one.IsAcknowledgedWrite()).Select(static one => one.Completed).Order(),
+            .. history
+                .Where(static operation => operation.IsAcknowledgedWrite())
+                .Select(static operation => operation.Completed)
+                .Order(),
         ];
         // Clients call from before the first fault until after the last one.
         var (first, last) = (
-            faults.Select(static one => one.Began).DefaultIfEmpty().Min(),
-            history.Select(static one => one.Invoked).DefaultIfEmpty().Max()
+            faults.Select(static span => span.Began).DefaultIfEmpty().Min(),
+            history.Select(static operation => operation.Invoked).DefaultIfEmpty().Max()
         );
         for (var from = first; from + Stall <= last; from += TimeSpan.FromSeconds(1))
         {
-            var round = faults.Where(one => one.Began <= from).MaxBy(static one => one.Began)!.Round;
+            var round = faults.Where(span => span.Began <= from).MaxBy(static span => span.Began)!.Round;
             var byzantine = TargetsOf(FaultKind.Byzantine, from, from + Stall);
-            var ready = periods.Count(one =>
-                one.From <= from && one.To >= from + Stall && !byzantine.Contains(one.Member)
+            var ready = periods.Count(period =>
+                period.From <= from && period.To >= from + Stall && !byzantine.Contains(period.Member)
             );
             if (ready < round.Quorum)
                 continue;
@@ -86,7 +89,7 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
     private Situation? FindObstacle(Probe probe)
     {
         var (member, from, to) = (probe.Member, probe.Sent - Grace, probe.Received);
-        FaultSpan[] spans = [.. faults.Where(one => one.Began <= from && one.Ended >= to)];
+        FaultSpan[] spans = [.. faults.Where(span => span.Began <= from && span.Ended >= to)];
         if (
             spans is not [{ Round: var round }, ..]
             || round.Faults.Any(static fault => fault.Kind.ChangesMembers()) // the quorum is not known
@@ -120,8 +123,8 @@ internal sealed class ProbeChecker(Probe[] probes, FaultSpan[] faults, Operation
     private int[] TargetsOf(FaultKind kind, TimeSpan from, TimeSpan to) =>
         [
             .. faults
-                .Where(one => one.Fault.Kind == kind && one.Began <= to && one.Ended >= from)
-                .SelectMany(static one => one.Fault.Targets),
+                .Where(span => span.Fault.Kind == kind && span.Began <= to && span.Ended >= from)
+                .SelectMany(static span => span.Fault.Targets),
         ];
 
     /// <summary>The periods in which a member answered every probe with ready.</summary>

@@ -40,7 +40,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
 
     public Probe[] Probes => _probes.ToArray();
 
-    public Node[] Nodes => [.. _machines.Values.Select(static one => one.Node)];
+    public Node[] Nodes => [.. _machines.Values.Select(static machine => machine.Node)];
 
     /// <summary>How often supervisors have restarted silos.</summary>
     public int Restarts => _restarts;
@@ -136,7 +136,7 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
 
     /// <summary>Rethrows any failure of the loops that supervise and probe the members.</summary>
     public Task RethrowAsync() =>
-        Task.WhenAll(_machines.Values.SelectMany(static one => one.Loops).Where(static loop => loop.IsFaulted));
+        Task.WhenAll(_machines.Values.SelectMany(static machine => machine.Loops).Where(static loop => loop.IsFaulted));
 
     /// <summary>The cluster, up to the newest epoch that a member has entered, even if all silos are down now.</summary>
     public ClusterFile Newest() => Federation.NewestOf(_machines.Keys);

@@ -110,12 +110,12 @@ internal sealed class SiloProcess : IAsyncDisposable
     private static IPAddress MachineAddress() =>
         NetworkInterface
             .GetAllNetworkInterfaces()
-            .Where(static one =>
-                one.OperationalStatus == OperationalStatus.Up
-                && one.NetworkInterfaceType != NetworkInterfaceType.Loopback
+            .Where(static adapter =>
+                adapter.OperationalStatus == OperationalStatus.Up
+                && adapter.NetworkInterfaceType != NetworkInterfaceType.Loopback
             )
-            .SelectMany(static one => one.GetIPProperties().UnicastAddresses)
-            .Select(static one => one.Address)
+            .SelectMany(static adapter => adapter.GetIPProperties().UnicastAddresses)
+            .Select(static unicast => unicast.Address)
             // Without a network, only the tests that need one fail.
             .FirstOrDefault(static address => address.AddressFamily == AddressFamily.InterNetwork, IPAddress.None);
 

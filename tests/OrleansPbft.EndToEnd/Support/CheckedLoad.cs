@@ -198,11 +198,11 @@ internal sealed class CheckedLoad : IAsyncDisposable
         var now = Interlocked.Increment(ref _acknowledged);
         lock (_gate)
         {
-            _waiting.RemoveAll(one =>
+            _waiting.RemoveAll(waiter =>
             {
-                if (one.Goal > now)
+                if (waiter.Goal > now)
                     return false;
-                one.Reached.SetResult();
+                waiter.Reached.SetResult();
                 return true;
             });
         }

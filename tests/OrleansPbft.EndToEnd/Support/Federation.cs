@@ -353,11 +353,11 @@ internal sealed class Federation : IAsyncDisposable
         await Poll.UntilNoneAsync(async () =>
         {
             var replicas = (await StatusAsync()).Replicas;
-            goal ??= replicas.Max(static one => one.LastExecuted);
-            var it = replicas.FirstOrDefault(one => one.Member == $"replica-{replica}");
-            return it?.State == "Normal" && it.LastExecuted >= goal
+            goal ??= replicas.Max(static status => status.LastExecuted);
+            var found = replicas.FirstOrDefault(status => status.Member == $"replica-{replica}");
+            return found?.State == "Normal" && found.LastExecuted >= goal
                 ? null
-                : $"replica {replica} is {it?.State} at {it?.LastExecuted}, not at {goal}.\n{Logs()}";
+                : $"replica {replica} is {found?.State} at {found?.LastExecuted}, not at {goal}.\n{Logs()}";
         });
     }
 
@@ -368,13 +368,13 @@ internal sealed class Federation : IAsyncDisposable
             var replicas = (await StatusAsync()).Replicas;
             return
                 replicas.All(static replica => replica is { State: "Normal", StateDigest: not "" })
-                && replicas.DistinctBy(static one => one.StateDigest).Count() == 1
+                && replicas.DistinctBy(static status => status.StateDigest).Count() == 1
                 ? null
                 : "the replicas are not in one state: "
                     + string.Join(
                         "; ",
-                        replicas.Select(static one =>
-                            $"{one.Id} {one.State} view {one.View} at {one.LastExecuted} d:{one.StateDigest}"
+                        replicas.Select(static status =>
+                            $"{status.Id} {status.State} view {status.View} at {status.LastExecuted} d:{status.StateDigest}"
                         )
                     )
                     + "\n"

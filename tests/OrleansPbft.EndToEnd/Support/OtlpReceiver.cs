@@ -89,8 +89,8 @@ internal sealed class OtlpReceiver : IAsyncDisposable
     internal static Dictionary<string, string> AttributesOf(JsonElement owner) =>
         Items(owner, "attributes")
             .ToDictionary(
-                static one => Text(one, "key"),
-                static one => OtlpSpan.ValueOf(one.GetProperty("value")),
+                static attribute => Text(attribute, "key"),
+                static attribute => OtlpSpan.ValueOf(attribute.GetProperty("value")),
                 StringComparer.Ordinal
             );
 

@@ -34,8 +34,8 @@ internal sealed record OtlpSpan(
             OtlpReceiver.Text(span, "parentSpanId"),
             OtlpReceiver.Text(span, "name"),
             OtlpReceiver.AttributesOf(span),
-            [.. OtlpReceiver.Items(span, "events").Select(static one => OtlpReceiver.Text(one, "name"))],
-            [.. OtlpReceiver.Items(span, "links").Select(static one => OtlpReceiver.Text(one, "traceId"))],
+            [.. OtlpReceiver.Items(span, "events").Select(static spanEvent => OtlpReceiver.Text(spanEvent, "name"))],
+            [.. OtlpReceiver.Items(span, "links").Select(static link => OtlpReceiver.Text(link, "traceId"))],
             resource,
             (
                 long.Parse(OtlpReceiver.Text(span, "startTimeUnixNano")),
@@ -45,7 +45,7 @@ internal sealed record OtlpSpan(
 
     /// <summary>The value of an attribute of any type: the only member of its object.</summary>
     public static string ValueOf(JsonElement value) =>
-        value.EnumerateObject().Select(static one => one.Value.ToString()).FirstOrDefault("");
+        value.EnumerateObject().Select(static property => property.Value.ToString()).FirstOrDefault("");
 
     public override string ToString() => $"{Name} r{Replica} {Trace[..8]} {Id} under {Parent}";
 }

@@ -101,12 +101,16 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
     /// <summary>Finds sums that are not 0, and transfers that were lost or executed twice.</summary>
     public static IEnumerable<string> Check(Operation[] history)
     {
-        foreach (var sum in history.Where(static one => one is { Function: Function.Sum, Output: long and not 0 }))
+        foreach (
+            var sum in history.Where(static operation =>
+                operation is { Function: Function.Sum, Output: long and not 0 }
+            )
+        )
             yield return $"Bank: the accounts do not add up to 0: {sum}";
 
         var counters = history
-            .Where(static one => one.Function is Function.Transfer or Function.Balance)
-            .GroupBy(static one => one.Input is Transfer transfer ? transfer.Counter : one.Input);
+            .Where(static operation => operation.Function is Function.Transfer or Function.Balance)
+            .GroupBy(static operation => operation.Input is Transfer transfer ? transfer.Counter : operation.Input);
         foreach (var operations in counters)
         {
             var (least, most) = (0L, 0L);
@@ -144,10 +148,10 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
         string checker
     ) =>
         history
-            .Where(static one => one is { Function: Function.Transfer or Function.Balance, Output: long })
+            .Where(static operation => operation is { Function: Function.Transfer or Function.Balance, Output: long })
             .GroupBy(
-                static one => one.Input is Transfer transfer ? transfer.Counter : (string)one.Input,
-                static one => (long)one.Output
+                static operation => operation.Input is Transfer transfer ? transfer.Counter : (string)operation.Input,
+                static operation => (long)operation.Output
             )
             .Where(seen => copy.GetValueOrDefault(seen.Key) < seen.Max())
             .Select(seen =>
@@ -202,7 +206,12 @@ internal sealed class TransferLoad(Federation cluster, History history, TimeSpan
     private static async Task<object> CallAsync(PbftClient client, string key, string method, params object[] arguments)
     {
         var answer = await new GrainClient(client).AskAsync(
-            new("Account", key, method, [.. arguments.Select(static one => JsonSerializer.SerializeToElement(one))]),
+            new(
+                "Account",
+                key,
+                method,
+                [.. arguments.Select(static argument => JsonSerializer.SerializeToElement(argument))]
+            ),
             isReadOnly: false,
             CancellationToken.None
         );

@@ -39,7 +39,11 @@ public sealed partial class TelemetryPageTests
             .Select(static cells => (Name: Code(cells[0]), Kind: cells[1], Unit: cells[2], What: cells[4]))
             .ToArray();
 
-        var real = Instruments().Select(static one => (one.Name, KindOf(one), one.Unit!, one.Description!)).ToArray();
+        var real = Instruments()
+            .Select(static instrument =>
+                (instrument.Name, KindOf(instrument), instrument.Unit!, instrument.Description!)
+            )
+            .ToArray();
 
         Assert.Equal(real.Order(), told.Order());
         Assert.True(told.Length > 40);
@@ -101,18 +105,18 @@ public sealed partial class TelemetryPageTests
     }
 
     [Fact]
-    public void Every_alert_has_a_summary_a_remedy_a_test_and_a_row_in_the_guide()
+    public void Every_alert_has_a_summary_a_remedy_a_test_and_a_row_in_the_reference()
     {
         var rules = Alerts.Split("- alert: ")[1..];
-        var guide = Read("docs/guides/monitoring.md");
+        var reference = Read("docs/reference/diagnosis.md");
         var tests = Read("deploy/prometheus/alerts.test.yml");
 
-        Assert.Equal(rules.Length, guide.Split("| `Pbft").Length - 1);
+        Assert.Equal(rules.Length, reference.Split("| `Pbft").Length - 1);
         foreach (var rule in rules)
         {
             var name = rule.Split('\n')[0];
             var severity = Assert.Single(Captures(CompleteRule(), rule));
-            Assert.Contains($"| `{name}` | {severity} |", guide, StringComparison.Ordinal);
+            Assert.Contains($"| `{name}` | {severity} |", reference, StringComparison.Ordinal);
             Assert.Contains($"alertname=\"{name}\"", tests, StringComparison.Ordinal);
         }
     }
@@ -133,14 +137,14 @@ public sealed partial class TelemetryPageTests
         await using var server = builder.Build();
         server.MapPrometheusScrapingEndpoint();
         await server.StartAsync(TestContext.Current.CancellationToken);
-        foreach (var one in Instruments())
+        foreach (var instrument in Instruments())
         {
-            Action<long> measure = KindOf(one) switch
+            Action<long> measure = KindOf(instrument) switch
             {
-                "counter" => copies.CreateCounter<long>(one.Name, one.Unit).Add,
-                "up-down counter" => copies.CreateUpDownCounter<long>(one.Name, one.Unit).Add,
-                "histogram" => copies.CreateHistogram<long>(one.Name, one.Unit).Record,
-                _ => copies.CreateGauge<long>(one.Name, one.Unit).Record,
+                "counter" => copies.CreateCounter<long>(instrument.Name, instrument.Unit).Add,
+                "up-down counter" => copies.CreateUpDownCounter<long>(instrument.Name, instrument.Unit).Add,
+                "histogram" => copies.CreateHistogram<long>(instrument.Name, instrument.Unit).Record,
+                _ => copies.CreateGauge<long>(instrument.Name, instrument.Unit).Record,
             };
             measure(1);
         }

@@ -70,7 +70,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_folder_that_is_no_member_is_started_only_by_name()
+    public async Task The_folder_of_a_non_member_is_started_only_by_name()
     {
         await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
         await ConsoleRun.OfAsync(
@@ -240,7 +240,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_process_that_only_has_the_recorded_id_is_left_alone()
+    public async Task An_unrelated_process_with_the_recorded_id_is_not_stopped()
     {
         await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
         Silo(0).WriteProcessId(Environment.ProcessId);
@@ -369,7 +369,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Declaring_a_journal_lost_never_replaces_a_key_that_waits()
+    public async Task Declaring_a_journal_lost_never_replaces_a_pending_key()
     {
         await ConsoleRun.OfAsync("keys", "init", "--replicas", "1", "--out", Folder);
         var key = Path.Combine(Silo(0).FullName, ConfigFolder.Journals, ConfigFolder.VotingKey);

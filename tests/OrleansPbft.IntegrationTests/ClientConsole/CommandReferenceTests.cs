@@ -37,12 +37,15 @@ public sealed class CommandReferenceTests
         );
         foreach (var group in Root.Groups)
         {
-            var links = group.Commands.Select(static one => $"[{one.Name}](#pbft-{one.Name})");
+            var links = group.Commands.Select(static command => $"[{command.Name}](#pbft-{command.Name})");
             page.Append($"* {group.Heading}: {string.Join(", ", links)}\n");
         }
 
         page.Append("\n## Shared options\n\nThese work with every command, before or after it:\n\n");
-        page.AppendJoin("", Root.Options.Where(static one => one is not (HelpOption or VersionOption)).Select(LineOf));
+        page.AppendJoin(
+            "",
+            Root.Options.Where(static option => option is not (HelpOption or VersionOption)).Select(LineOf)
+        );
         page.Append("\nThese work with the commands that name them:\n\n").AppendJoin("", Shared.Values);
         foreach (var command in Root.Descendants())
             Append(page, command);

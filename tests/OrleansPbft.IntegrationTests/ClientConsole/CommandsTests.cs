@@ -11,7 +11,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSilo>
 {
     [Fact]
-    public async Task Put_and_get_show_the_value_and_who_agreed()
+    public async Task Put_and_get_show_the_value_and_the_agreeing_replicas()
     {
         var put = await RunAsync("put", "greeting", "hello world");
         var get = await RunAsync("get", "greeting");
@@ -177,7 +177,7 @@ public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSi
     }
 
     [Fact]
-    public async Task Reads_say_how_they_were_made_and_can_be_ordered()
+    public async Task Reads_show_their_path_and_can_be_ordered()
     {
         await RunAsync("put", "read/a", "x");
 

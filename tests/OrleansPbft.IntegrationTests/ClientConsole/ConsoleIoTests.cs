@@ -14,7 +14,7 @@ public sealed class ConsoleIoTests
     [InlineData("1", "xterm", false)]
     [InlineData("0", "xterm", false)]
     [InlineData(null, "dumb", false)]
-    public void Colours_are_wanted_unless_the_environment_says_otherwise(
+    public void Colours_are_enabled_unless_the_environment_disables_them(
         string? noColour,
         string? terminal,
         bool areWanted
@@ -24,7 +24,7 @@ public sealed class ConsoleIoTests
     [InlineData(true, true, "\e[31mIt failed.\e[39m\n")]
     [InlineData(true, false, "It failed.\n")]
     [InlineData(false, true, "It failed.\n")]
-    public async Task A_failure_is_red_only_on_a_terminal_that_wants_colours(
+    public async Task A_failure_is_red_only_on_a_terminal_with_colours_enabled(
         bool isTerminal,
         bool wantsColour,
         string written

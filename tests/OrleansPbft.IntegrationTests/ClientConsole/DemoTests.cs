@@ -80,7 +80,7 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
     }
 
     [Fact]
-    public async Task A_Byzantine_replica_tells_two_clients_two_things_and_leaves_evidence()
+    public async Task A_Byzantine_replica_gives_two_clients_different_answers_and_leaves_evidence()
     {
         var story = await PlayAsync("lie");
 
@@ -126,7 +126,7 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
     }
 
     [Fact]
-    public async Task Loyal_generals_decide_the_same()
+    public async Task All_loyal_generals_reach_the_same_decision()
     {
         var story = await PlayAsync("generals");
 
@@ -157,7 +157,7 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
     }
 
     [Fact]
-    public async Task A_scenario_prints_what_happens_and_ends_with_its_point()
+    public async Task A_scenario_prints_its_steps_and_ends_with_a_conclusion()
     {
         var run = await RunAsync("demo", "stuck");
 

@@ -13,7 +13,7 @@ public sealed class DoctorTests
     [Fact]
     public void A_healthy_cluster_needs_no_attention()
     {
-        var result = Examine(static one => one);
+        var result = Examine(static replica => replica);
 
         Assert.Equal(ExitCode.Done, result.ExitCode);
         Assert.Equal(
@@ -92,14 +92,14 @@ public sealed class DoctorTests
         var replicas = Enumerable
             .Range(0, 4)
             .Select(Healthy)
-            .Select(one =>
-                one with
+            .Select(replica =>
+                replica with
                 {
-                    Health = one.Health! with
+                    Health = replica.Health! with
                     {
                         Storage = new()
                         {
-                            SizeBytes = (mebibytes - one.Id) << 20,
+                            SizeBytes = (mebibytes - replica.Id) << 20,
                             QuotaBytes = 1000L << 20,
                             CallIdBytes = 7 << 20,
                         },
@@ -150,7 +150,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void A_replica_that_nobody_reaches_is_not_said_to_catch_up_by_itself()
+    public void The_doctor_does_not_promise_that_an_unreachable_replica_will_catch_up()
     {
         var result = ExamineHealth(static health =>
             health with
@@ -171,7 +171,7 @@ public sealed class DoctorTests
     [Theory]
     [InlineData(0, null)]
     [InlineData(-1, "Replica 3 has executed up to 9, in another history than replica 0, 1, 2.")]
-    public void A_later_batch_with_an_earlier_time_is_of_another_history(int seconds, string? cause)
+    public void A_later_batch_with_an_earlier_time_is_reported_as_another_history(int seconds, string? cause)
     {
         var time = DateTimeOffset.UnixEpoch.AddDays(1);
         var others = Enumerable.Range(0, 3).Select(id => Healthy(id) with { AgreedTime = time });
@@ -189,7 +189,7 @@ public sealed class DoctorTests
         );
 
     [Fact]
-    public void One_accusation_uses_up_the_reserve_and_only_the_accused_is_safe_to_stop()
+    public void After_an_accusation_only_the_accused_replica_is_safe_to_stop()
     {
         PeerHealthDocument accused = new()
         {
@@ -198,11 +198,11 @@ public sealed class DoctorTests
             IsAccused = true,
         };
 
-        var result = Examine(one =>
-            one with
+        var result = Examine(replica =>
+            replica with
             {
                 Evidence = ["WrongChunk by r1"],
-                Health = one.Health! with { Peers = [accused] },
+                Health = replica.Health! with { Peers = [accused] },
             }
         );
 
@@ -212,8 +212,8 @@ public sealed class DoctorTests
     [Fact]
     public void Another_program_is_reported_once_with_what_differs() =>
         AssertWarning(
-            Examine(static one =>
-                one with
+            Examine(static replica =>
+                replica with
                 {
                     State = ReplicaStatusDocument.Inactive,
                     Health = null,
@@ -239,7 +239,7 @@ public sealed class DoctorTests
         );
 
     [Fact]
-    public void Only_a_replica_that_is_down_is_then_safe_to_stop()
+    public void While_a_replica_is_down_no_other_replica_is_safe_to_stop()
     {
         var result = Examine(static _ => Replica(3, 0, "", "Unreachable"));
 
@@ -272,7 +272,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void One_silo_of_a_federation_reports_what_it_hears_of_the_others()
+    public void A_silo_of_a_federation_reports_the_health_of_its_peers()
     {
         PeerHealthDocument peer = new()
         {
@@ -289,7 +289,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void A_replica_that_says_it_is_ready_does_not_count_unless_the_others_confirm_it()
+    public void A_replica_counts_as_ready_only_if_its_peers_confirm_it()
     {
         var alone = Healthy(0).Health! with { FaultTolerance = 0, IsSafeToStop = false };
 
@@ -300,7 +300,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void An_answer_that_lacks_any_property_or_has_null_there_is_refused_or_examined()
+    public void A_status_with_any_missing_or_null_property_is_refused_or_examined()
     {
         var whole = JsonSerializer.SerializeToNode(Healthy(3), StatusJson.Default.ReplicaStatusDocument)!;
         var examined = 0;
@@ -313,7 +313,11 @@ public sealed class DoctorTests
             {
                 foreach (
                     var change in (Action<JsonObject>[])
-                        [one => one.Remove(name), one => one[name] = null, one => one[name] = new JsonArray([null])]
+                        [
+                            parent => parent.Remove(name),
+                            parent => parent[name] = null,
+                            parent => parent[name] = new JsonArray([null]),
+                        ]
                 )
                 {
                     var answer = whole.DeepClone();
@@ -478,7 +482,7 @@ public sealed class DoctorTests
     }
 
     [Fact]
-    public void An_operator_who_gets_the_cause_of_an_unfinished_call_is_not_sent_elsewhere()
+    public void No_other_endpoint_is_suggested_if_the_cause_of_an_unfinished_call_is_known()
     {
         var abandoned = new CallProblemDocument
         {
@@ -515,10 +519,10 @@ public sealed class DoctorTests
         DoctorCommand.Describe(Status(Healthy(0), Healthy(1), Healthy(2), changeLast(Healthy(3))));
 
     private static CommandOutput ExamineHealth(Func<ReplicaHealthDocument, ReplicaHealthDocument> changeLast) =>
-        Examine(one => one with { Health = changeLast(one.Health!) });
+        Examine(replica => replica with { Health = changeLast(replica.Health!) });
 
     private static string[] CodesOf(CommandOutput result) =>
-        [.. result.Json["findings"]!.AsArray().Select(static one => (string)one!["code"]!)];
+        [.. result.Json["findings"]!.AsArray().Select(static finding => (string)finding!["code"]!)];
 
     /// <summary>Asserts that there is exactly this warning, or none if <paramref name="cause"/> is null.</summary>
     private static void AssertWarning(CommandOutput result, string code, string? cause)

@@ -23,7 +23,7 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task The_document_counts_once_all_founders_have_signed()
+    public async Task The_founding_document_is_valid_once_all_founders_have_signed()
     {
         await AssembleAsync("doc.json");
         foreach (var name in Founders[..3])
@@ -63,7 +63,7 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     [InlineData("its keys")]
     [InlineData("its address")]
     [InlineData("its client")]
-    public async Task A_founder_does_not_sign_if_the_assembler_has_replaced(string what)
+    public async Task A_founder_does_not_sign_if_the_assembler_has_replaced_its_keys_address_or_client(string what)
     {
         await DoneAsync("keys member --name a --address a.example:7000 --out /impostor");
         var (own, other) = (MemberFile.Load(PathOf("a/member.json")), MemberFile.Load(PathOf("impostor/member.json")));
@@ -152,7 +152,7 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     [InlineData("but not 3", "/a/member.json /b/member.json /c/member.json")]
     [InlineData("is given twice", "/a/member.json /b/member.json /c/member.json /c/member.json")]
     [InlineData("is not a member's file", "/a/member.json /b/member.json /c/member.json /d/appsettings.json")]
-    public async Task Founders_that_make_no_cluster_are_refused(string reason, string files)
+    public async Task An_invalid_set_of_founders_is_refused(string reason, string files)
     {
         await RefusedAsync(reason, $"keys assemble {files} --out /doc.json");
 

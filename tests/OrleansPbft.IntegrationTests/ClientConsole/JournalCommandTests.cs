@@ -52,7 +52,7 @@ public sealed class JournalCommandTests : IDisposable
         Assert.Equal("Sound", json.GetProperty("health").GetString());
         Assert.Equal(
             [2, 3, 4],
-            json.GetProperty("shown").EnumerateArray().Select(static one => one.GetProperty("number").GetInt64())
+            json.GetProperty("shown").EnumerateArray().Select(static record => record.GetProperty("number").GetInt64())
         );
         Assert.Equal("0000000001.segment", json.GetProperty("segments")[0].GetProperty("file").GetString());
         Assert.Equal(System.Text.Json.JsonValueKind.Null, json.GetProperty("next").ValueKind);

@@ -31,6 +31,8 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
     [InlineData("bench", "bench --clients 2 --bundle 4 --operations 16 --warmup 0 --reads 50")]
     [InlineData("demo", "demo")]
     [InlineData("demo SCENARIO", "demo four-steps")]
+    [InlineData("docs", "docs")]
+    [InlineData("docs PAGE", "docs health")]
     [InlineData("completion", "completion zsh")]
     public async Task A_command_answers_with_the_members_that_are_documented(string row, string line)
     {
@@ -131,7 +133,7 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
     [Fact]
     public void Every_command_has_documented_json_members()
     {
-        var commands = TestRoot.Create().Descendants().Where(static one => one.Action is not null);
+        var commands = TestRoot.Create().Descendants().Where(static command => command.Action is not null);
 
         Assert.All(commands, static command => Assert.Contains(command.GetPath(), JsonFields.Documented));
     }

@@ -136,7 +136,7 @@ public sealed class KeysCommandTests : IDisposable
         );
         Assert.Equal(
             ["a.example:1", "b.example:2", "[2001:db8::3]:3", "192.0.2.4:4"],
-            file.Members.Select(static one => one.Address.ToString())
+            file.Members.Select(static member => member.Address.ToString())
         );
         foreach (var (id, listens) in new[] { (0, "0.0.0.0:1"), (2, "[::]:3"), (3, "0.0.0.0:4") })
         {
@@ -267,7 +267,7 @@ public sealed class KeysCommandTests : IDisposable
     }
 
     [Fact]
-    public void No_name_that_a_rival_lists_hinders_the_removal_of_a_client()
+    public void Names_listed_by_another_authority_cannot_block_the_removal_of_a_client()
     {
         var (bank, rival) = (new ClientId(1), new ClientId(2));
         var ada = new ListedEntry($"{new ClientId(3)}", "ada@bank", By: $"{bank}");

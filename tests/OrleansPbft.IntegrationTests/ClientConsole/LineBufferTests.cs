@@ -56,7 +56,7 @@ public sealed class LineBufferTests
     }
 
     [Fact]
-    public void The_arrows_walk_through_the_history_and_back_to_what_was_being_typed()
+    public void Arrow_keys_move_through_the_history_and_back_to_the_unfinished_line()
     {
         _history.Add("first");
         _history.Add("second");
@@ -111,7 +111,7 @@ public sealed class LineBufferTests
     [InlineData("draft<^R>nothing<Enter>", true, "draft")]
     [InlineData("draft<^R>b<Backspace>g<Enter>", true, "get a")]
     [InlineData("draft<^R>get<Left>X", false, "get Xa")]
-    public void A_search_ends_with_the_line_that_was_found_or_with_what_was_being_typed(
+    public void A_search_ends_with_the_found_line_or_restores_the_unfinished_line(
         string keys,
         bool isComplete,
         string text
@@ -125,7 +125,7 @@ public sealed class LineBufferTests
     }
 
     [Fact]
-    public void The_history_keeps_the_newest_lines_and_none_twice_in_a_row()
+    public void The_history_keeps_the_newest_lines_without_consecutive_duplicates()
     {
         for (var i = 0; i < LineHistory.MaxLines + 10; i++)
             _history.Add($"line {i}");

@@ -55,7 +55,7 @@ public sealed class LineCompleterTests
         Assert.Equal(words, string.Join(' ', _console.Completer.Complete(line).Words));
 
     [Fact]
-    public void Tab_completes_the_common_beginning_of_all_candidates()
+    public void Tab_completes_the_common_prefix_of_all_candidates()
     {
         var completions = _console.Completer.Complete("get gr");
 

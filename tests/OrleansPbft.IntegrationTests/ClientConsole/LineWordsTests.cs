@@ -41,7 +41,7 @@ public sealed class LineWordsTests
     [InlineData("put \"a b\" ", "put|a b", "", 10)]
     [InlineData("put 'a ", "put", "a ", 4)]
     [InlineData("fault 2  li", "fault|2", "li", 9)]
-    public void The_text_before_the_cursor_is_split_into_words_and_an_unfinished_one(
+    public void The_text_before_the_cursor_is_split_into_complete_words_and_a_prefix(
         string line,
         string words,
         string typed,

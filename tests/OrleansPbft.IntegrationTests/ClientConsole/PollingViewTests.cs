@@ -96,7 +96,7 @@ public sealed class PollingViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task On_a_terminal_the_page_is_drawn_over_the_one_before()
+    public async Task On_a_terminal_the_page_is_redrawn_in_place()
     {
         _io = _io with { WritesTerminal = true, CanRedraw = true, Width = static () => 130 };
         _answers.Enqueue(static () => Status(17));

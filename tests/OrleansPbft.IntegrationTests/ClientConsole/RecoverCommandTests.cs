@@ -24,7 +24,7 @@ public sealed class RecoverCommandTests : IDisposable
     public void Dispose() => _root.Delete(recursive: true);
 
     [Fact]
-    public async Task Founders_who_name_the_same_time_get_the_same_cluster_which_begins_at_that_time()
+    public async Task Founders_with_the_same_start_time_get_the_same_cluster()
     {
         var first = await RecoverAsync("first", "--reset-time", "2020-01-31T12:00Z");
         var second = await RecoverAsync("second", "--reset-time", "2020-01-31T14:00+02:00");
@@ -45,7 +45,7 @@ public sealed class RecoverCommandTests : IDisposable
     [InlineData("3000-01-01")]
     [InlineData("2999-01-01", "--reset-time", "2999-01-01T00:00Z")]
     [InlineData("1969-12-31", "--reset-time", "1969-12-31T00:00Z")]
-    public async Task A_time_that_cannot_be_right_founds_nothing(string day, params string[] options)
+    public async Task An_implausible_time_creates_no_cluster(string day, params string[] options)
     {
         var run = await RecoverAsync("new", options);
 
@@ -55,7 +55,7 @@ public sealed class RecoverCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task A_cluster_with_a_ledger_is_recovered_as_one_with_a_ledger()
+    public async Task A_recovered_cluster_still_has_a_ledger()
     {
         WriteBackup(ledgerMiB: 7);
 
@@ -68,7 +68,7 @@ public sealed class RecoverCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task A_founder_signs_only_what_it_has_computed_itself()
+    public async Task A_founder_signs_only_a_recovery_that_it_has_computed_itself()
     {
         await ConsoleRun.OfAsync("keys", "member", "--name", "i", "--address", "i:1", "--out", PathOf("i"));
         var (own, published) = (PathOf($"i/{ConfigFolder.Member}"), PathOf("i.json"));
@@ -120,7 +120,7 @@ public sealed class RecoverCommandTests : IDisposable
     }
 
     [Fact]
-    public async Task The_options_are_those_of_the_recovered_state_and_not_of_a_later_epoch()
+    public async Task The_options_come_from_the_recovered_state_and_not_from_a_later_epoch()
     {
         var founded = TestMembers.Found();
         Directory.CreateDirectory(PathOf("journal/epoch-1"));

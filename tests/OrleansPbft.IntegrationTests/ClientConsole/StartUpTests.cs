@@ -6,7 +6,7 @@ namespace OrleansPbft.ClientConsole.Tests;
 public sealed class StartUpTests
 {
     [Fact]
-    public void A_command_line_defines_only_the_command_that_it_names_and_those_of_the_store()
+    public void Only_the_requested_command_and_the_key_value_commands_are_built()
     {
         string[] store = ["put", "get", "delete", "incr", "list"];
 

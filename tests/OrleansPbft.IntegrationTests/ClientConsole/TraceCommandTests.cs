@@ -126,10 +126,10 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         TraceMessageDocument[] many =
         [
             .. messages,
-            .. messages.Select(static one => one with { Kind = "prepare" }),
-            .. messages.Select(static one => one with { Kind = "a" }),
-            .. messages.Select(static one => one with { Kind = "b" }),
-            .. messages.Select(static one => one with { Kind = "c" }),
+            .. messages.Select(static message => message with { Kind = "prepare" }),
+            .. messages.Select(static message => message with { Kind = "a" }),
+            .. messages.Select(static message => message with { Kind = "b" }),
+            .. messages.Select(static message => message with { Kind = "c" }),
         ];
 
         var brief = Draw(many);
@@ -225,16 +225,16 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         var joined = TraceMerge.Join([first, second]);
 
         Assert.Equal([0, 1], joined.Hosted);
-        var arrow = Assert.Single(joined.Messages, static one => one is { From: 0, To: 1 });
+        var arrow = Assert.Single(joined.Messages, static message => message is { From: 0, To: 1 });
         Assert.Equal((10L, 25L, null), (arrow.SentUs, arrow.ArrivedUs, arrow.Mark));
         Assert.Equal([0, 1], arrow.ToldBy!);
         Assert.Equal(
             (TraceMessageDocument.Unseen, 10L, null),
-            Assert.Single(joined.Messages, static one => one is { From: 0, To: 2 }) is var unseen
+            Assert.Single(joined.Messages, static message => message is { From: 0, To: 2 }) is var unseen
                 ? (unseen.Mark, unseen.SentUs, unseen.ArrivedUs)
                 : default
         );
-        Assert.Equal([0], Assert.Single(joined.Messages, static one => one is { From: 2, To: 0 }).ToldBy!);
+        Assert.Equal([0], Assert.Single(joined.Messages, static message => message is { From: 2, To: 0 }).ToldBy!);
         Assert.Contains(
             "reported by 0 and 1",
             TraceCommand.Describe(joined, true, Elsewhere).Text,

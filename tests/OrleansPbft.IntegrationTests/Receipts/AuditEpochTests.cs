@@ -15,7 +15,7 @@ public sealed class AuditEpochTests : IDisposable
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-audit-");
 
     [Fact]
-    public void A_member_is_not_blamed_for_a_key_that_the_liars_have_made_up()
+    public void A_member_is_not_blamed_for_a_key_that_faulty_members_have_invented()
     {
         var madeUp = Founded.With(Founded.End(TestMembers.NewVotingKey("c", "theirs"), signers: ["a", "b", "d"]));
 

@@ -44,9 +44,9 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             );
             var hashes = Read("entries", size)
                 .Chunk(BundledLeafBytes)
-                .Select(static one => Hash([0, .. one[2..]]))
+                .Select(static leaf => Hash([0, .. leaf[2..]]))
                 .ToArray();
-            Assert.Equal(hashes.SelectMany(static one => one), Read("0", size));
+            Assert.Equal(hashes.SelectMany(static hash => hash), Read("0", size));
             Assert.Equal(hashes.Chunk(256).Take((int)size / 256).SelectMany(RootOf), Read("1", size / 256));
             Assert.Equal(Convert.ToBase64String(RootOf(hashes)), File.ReadLines(Checkpoint).ElementAt(2));
         }
@@ -69,7 +69,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    public async Task Following_goes_on_until_it_is_stopped_and_keeps_other_audits_out()
+    public async Task A_following_audit_runs_until_it_is_stopped_and_locks_out_other_audits()
     {
         using var stop = new CancellationTokenSource();
         var following = ConsoleRun.OfAsync(
@@ -116,7 +116,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_audit_that_fails_halfway_leaves_the_pinned_checkpoint_usable_and_the_next_one_goes_on()
+    public async Task An_audit_that_fails_halfway_keeps_the_pinned_checkpoint_and_can_be_resumed()
     {
         var index = await silo.PutAsync("pinned", "x");
         var size = await AuditAsync(silo);
@@ -194,7 +194,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task An_archive_outlasts_the_retention_and_an_audit_that_fell_behind_says_so()
+    public async Task An_archive_outlasts_the_retention_and_an_audit_reports_that_it_fell_behind()
     {
         await using var small = await LedgerSilo.StartAsync(ledgerMiB: 1);
         await small.RunAsync("ledger", "audit", _folder).Says("The ledger is empty.");
@@ -284,7 +284,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_rewrite_fails_the_audit_also_if_the_liars_do_not_sign_the_pinned_size_again()
+    public async Task A_rewritten_ledger_fails_the_audit_even_without_new_signatures_for_the_pinned_size()
     {
         await using var audited = await LedgerSilo.StartAsync(keys: "rewritten");
         await using var rewritten = await LedgerSilo.StartAsync(keys: "rewritten");
@@ -292,7 +292,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         var size = await AuditAsync(audited);
         await rewritten.FillAsync(20);
         var auditor = new Auditor(
-            new SilentAbout(size - 1, rewritten.Client),
+            new WithoutReceiptFor(size - 1, rewritten.Client),
             await AuditFolder.OpenAsync(_folder, cluster: null, Cancelled),
             new(TextReader.Null, TextWriter.Null, TextWriter.Null)
         );
@@ -320,7 +320,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     /// <summary>A cluster that gives no receipt for one entry.</summary>
-    private sealed class SilentAbout(long index, IPbftClient cluster) : IPbftClient
+    private sealed class WithoutReceiptFor(long index, IPbftClient cluster) : IPbftClient
     {
         public IPbftClient For(string service) => cluster.For(service);
 

@@ -33,7 +33,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    public async Task A_receipt_can_be_had_later_by_the_index_in_the_answer()
+    public async Task A_receipt_can_be_fetched_later_by_the_index_in_the_answer()
     {
         var (_, answer) = await SendAsync(silo, "PUT /v1/kv/later", """{"value":"ü"}""");
 
@@ -95,9 +95,9 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
         JsonElement[] entries =
         [
-            .. new[] { first, second }.SelectMany(static one => one.GetProperty("entries").EnumerateArray()),
+            .. new[] { first, second }.SelectMany(static page => page.GetProperty("entries").EnumerateArray()),
         ];
-        Assert.Equal(indexes.OrderDescending(), entries.Select(static one => one.GetProperty("index").GetInt64()));
+        Assert.Equal(indexes.OrderDescending(), entries.Select(static entry => entry.GetProperty("index").GetInt64()));
         Assert.Equal("put \"h\" = \"1\"", entries[2].GetProperty("call").GetString());
         Assert.Equal($"{silo.Client.Id}", entries[2].GetProperty("client").GetString());
         Assert.False(second.TryGetProperty("next", out _));
@@ -118,7 +118,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     [Theory]
     [InlineData("/v1/receipts/0")]
     [InlineData("/v1/history?key=a")]
-    public async Task Only_the_operator_may_ask(string path)
+    public async Task Only_the_operator_may_read_the_ledger(string path)
     {
         _http.DefaultRequestHeaders.Add("X-Forwarded-For", "192.0.2.1");
 
@@ -128,7 +128,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     [Fact]
-    public async Task A_page_of_another_site_cannot_have_a_read_ordered_by_asking_for_a_receipt()
+    public async Task A_cross_site_page_cannot_force_an_ordered_read_by_asking_for_a_receipt()
     {
         _http.DefaultRequestHeaders.Add("Origin", "https://other.example");
 
@@ -138,7 +138,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_cluster_without_a_ledger_says_so_everywhere_and_executes_no_call_that_wants_a_receipt()
+    public async Task A_cluster_without_a_ledger_refuses_all_requests_for_receipts_without_executing_them()
     {
         await using var plain = await LedgerSilo.StartAsync(ledgerMiB: 0);
         var folder = plain.NewPath();

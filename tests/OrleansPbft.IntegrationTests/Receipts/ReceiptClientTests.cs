@@ -6,7 +6,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task A_receipt_proves_who_called_what_and_when_and_with_which_result()
+    public async Task A_receipt_proves_the_caller_the_operation_the_time_and_the_result()
     {
         var call = silo.Client.WithReceipt();
         var before = DateTimeOffset.UtcNow;
@@ -26,7 +26,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Fact]
-    public async Task A_read_that_wants_a_receipt_is_ordered()
+    public async Task A_read_that_asks_for_a_receipt_is_ordered()
     {
         await silo.PutAsync("read", "seen");
         var call = silo.Client.WithReceipt();
@@ -45,8 +45,10 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
             Enumerable.Range(0, 40).Select(async i => await silo.ProveAsync(await silo.PutAsync("shared", $"{i}")))
         );
 
-        Assert.All(proven, static (one, i) => Assert.Equal($"put \"shared\" = \"{i}\"", one.Entry.Call!.OperationText));
-        Assert.Contains(proven.CountBy(static one => one.Entry.Sequence), static batch => batch.Value > 1);
+        Assert.All(proven, static (proof, i) =>
+            Assert.Equal($"put \"shared\" = \"{i}\"", proof.Entry.Call!.OperationText)
+        );
+        Assert.Contains(proven.CountBy(static proof => proof.Entry.Sequence), static batch => batch.Value > 1);
     }
 
     [Fact]
@@ -76,7 +78,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Fact]
-    public async Task There_is_no_receipt_of_what_has_not_happened()
+    public async Task There_is_no_receipt_for_an_entry_that_does_not_exist()
     {
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => silo.ProveAsync(1_000_000));
 
@@ -104,9 +106,9 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
                 .. Enumerable.Repeat("put \"filler\" = \"\\u0000\"", 150),
                 "put \"filler\" = \"first\"",
             ],
-            all.Select(static one => one.Call!.OperationText)
+            all.Select(static entry => entry.Call!.OperationText)
         );
-        Assert.Equal(all[2..].Select(static one => one.Index), older.Select(static one => one.Index));
+        Assert.Equal(all[2..].Select(static entry => entry.Index), older.Select(static entry => entry.Index));
     }
 
     [Theory]
@@ -116,7 +118,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     [InlineData("stuck")]
     [InlineData("forge")]
     [InlineData("crash")]
-    public async Task One_faulty_replica_spoils_neither_receipts_nor_histories(string mode)
+    public async Task One_faulty_replica_corrupts_neither_receipts_nor_histories(string mode)
     {
         await silo.SetFaultAsync(3, mode);
         try
@@ -130,7 +132,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
             }
 
             var history = new LedgerClient(silo.Client).GetKeyHistoryAsync(mode, cancellationToken: Cancelled);
-            Assert.Equal(indexes, await history.Select(static one => one.Index).ToListAsync(Cancelled));
+            Assert.Equal(indexes, await history.Select(static entry => entry.Index).ToListAsync(Cancelled));
         }
         finally
         {
@@ -140,7 +142,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Two_replicas_give_no_receipt_and_it_can_be_had_when_a_third_is_back()
+    public async Task A_receipt_is_unavailable_with_two_replicas_until_a_third_is_back()
     {
         var index = await silo.PutAsync("few", "signers");
         await using var hasty = await PbftClient.ConnectAsync(

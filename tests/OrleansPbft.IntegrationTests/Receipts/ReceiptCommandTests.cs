@@ -44,7 +44,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     [Fact]
-    public async Task A_receipt_can_be_had_later_by_the_index_in_the_answer()
+    public async Task A_receipt_can_be_fetched_later_by_the_index_in_the_answer()
     {
         var (key, file) = (silo.NewPath(), silo.NewPath());
         var client = (await ConsoleRun.OfAsync("keys", "id", key, "--json").Json()).GetProperty("client");
@@ -68,7 +68,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     [Fact]
-    public async Task Verify_says_what_is_wrong()
+    public async Task Verify_reports_why_a_receipt_is_invalid()
     {
         await silo.FillAsync(2);
         var receipt = await silo.Client.GetReceiptAsync(await silo.PutAsync("owed", "100"), Cancelled);
@@ -122,7 +122,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
     }
 
     [Fact]
-    public async Task What_a_client_has_written_cannot_pass_for_the_words_of_the_console()
+    public async Task Text_from_a_client_cannot_imitate_the_output_of_the_console()
     {
         var file = await silo.SaveReceiptAsync(await silo.PutAsync("lies", Lies.Text));
 
@@ -132,7 +132,7 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         {
             Assert.Contains(Lies.Forgery, run.Output, StringComparison.Ordinal);
             Assert.DoesNotContain($"\n{Lies.Forgery}", run.Output, StringComparison.Ordinal);
-            Assert.DoesNotContain(run.Output, static one => one is '\e' or '\u009b' or '\u202e');
+            Assert.DoesNotContain(run.Output, static character => character is '\e' or '\u009b' or '\u202e');
         }
     }
 

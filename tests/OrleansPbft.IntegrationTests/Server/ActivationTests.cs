@@ -53,7 +53,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
-    public async Task A_second_holder_of_a_node_begins_only_after_the_first_has_ended()
+    public async Task A_second_holder_of_a_node_lease_begins_only_after_the_first_has_ended()
     {
         await using var silo = await TestSilo.StartAsync(replicas: 1);
         var node = silo.Nodes.Find(0)!;
@@ -83,7 +83,7 @@ public sealed class ActivationTests
     [InlineData(nameof(ReplicaGrain))]
     [InlineData(nameof(LeaderGrain))]
     [InlineData(nameof(ClientGrain))]
-    public async Task Deactivating_and_doubling_a_grain_under_load_gives_no_second_vote_proposal_or_execution(
+    public async Task Deactivations_and_duplicate_activations_under_load_repeat_no_vote_proposal_or_execution(
         string grain
     )
     {
@@ -96,9 +96,9 @@ public sealed class ActivationTests
         );
         var said = RecordVotesAndProposals(silo);
         silo.Peers.Silent = ReplicaSet.Empty.With(new(3)); // now each of the others is needed for a quorum
-        await using var mishaps = new Mishaps();
+        await using var activationFaults = new ActivationFaults();
         calls.Handle = (name, call) =>
-            name.StartsWith(grain, StringComparison.Ordinal) ? mishaps.HandleAsync(call) : call.Invoke();
+            name.StartsWith(grain, StringComparison.Ordinal) ? activationFaults.HandleAsync(call) : call.Invoke();
         var client = silo.Grains.ClientOfGrain("load");
 
         var counts = new ConcurrentBag<long>();
@@ -116,7 +116,7 @@ public sealed class ActivationTests
 
         calls.Handle = static (_, call) => call.Invoke();
         var statuses = await silo.Converge(ReplicaSet.FirstN(3));
-        Assert.True(mishaps is { Deactivations: >= 3, Twins: >= 3 });
+        Assert.True(activationFaults is { Deactivations: >= 3, Twins: >= 3 });
         Assert.Equal(Enumerable.Range(1, Callers * CallsOfEach), counts.Select(static count => (int)count).Order());
         Assert.All([MessageKind.PrePrepare, MessageKind.Prepare, MessageKind.Commit], kind =>
             Assert.True(said.Count(statement => statement.Kind == kind) >= CallsOfEach)
@@ -170,7 +170,7 @@ public sealed class ActivationTests
     }
 
     [Fact]
-    public async Task A_replica_whose_step_throws_halts_with_the_reason_while_the_others_go_on()
+    public async Task A_replica_whose_step_throws_halts_with_the_reason_while_the_others_continue()
     {
         var replicas = 0;
         await using var silo = await TestSilo.StartAsync(
@@ -227,7 +227,7 @@ public sealed class ActivationTests
     );
 
     /// <summary>Deactivates a grain after some calls, and gives other calls to a second instance that Orleans does not know.</summary>
-    private sealed class Mishaps : IAsyncDisposable
+    private sealed class ActivationFaults : IAsyncDisposable
     {
         private readonly ConcurrentBag<Grain> _twins = [];
         private int _calls;

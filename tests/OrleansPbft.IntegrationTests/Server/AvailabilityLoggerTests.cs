@@ -14,14 +14,14 @@ public sealed class AvailabilityLoggerTests
     [InlineData("1010100", new[] { 1406, 1402 })]
     [InlineData("111222", new[] { 1406, 1406 })]
     [InlineData("UUU1110", new[] { 1401, 1402, 1406, 1402 })]
-    public void Only_what_lasts_or_recurs_is_a_warning(string observed, int[] logged)
+    public void Only_a_lasting_or_recurring_outage_is_logged_as_a_warning(string observed, int[] logged)
     {
         var log = new FakeLogger();
         var availability = new AvailabilityLogger(log);
 
-        foreach (var letter in observed.SelectMany(static one => Enumerable.Repeat(one, 8)))
+        foreach (var letter in observed.SelectMany(static state => Enumerable.Repeat(state, 8)))
             availability.Observe(letter != 'U', letter == 'U' ? 3 : letter - '0', "detail");
 
-        Assert.Equal(logged, log.Collector.GetSnapshot().Select(static one => one.Id.Id));
+        Assert.Equal(logged, log.Collector.GetSnapshot().Select(static record => record.Id.Id));
     }
 }

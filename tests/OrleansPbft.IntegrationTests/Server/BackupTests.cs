@@ -43,7 +43,7 @@ public sealed class BackupTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_backup_that_meets_damage_is_aborted_and_the_next_one_follows_the_repair()
+    public async Task A_backup_is_aborted_at_damaged_rows_and_succeeds_after_the_repair()
     {
         for (var member = 0; member < 3; member++)
             await StartAsync(member, $"--Pbft:ClientTimeout={SafetyNet.Limit}");

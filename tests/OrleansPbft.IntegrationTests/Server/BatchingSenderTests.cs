@@ -22,13 +22,13 @@ public sealed class BatchingSenderTests
     [InlineData(600, 1, new[] { 256, 256, 88 })]
     [InlineData(5, MiB / 2, new[] { 2, 2, 1 })]
     [InlineData(2, 2 * MiB, new[] { 1, 1 })]
-    public async Task What_waits_for_a_call_to_return_leaves_in_order_with_at_most_256_messages_or_1_MiB_in_a_call(
+    public async Task Queued_messages_are_sent_in_order_with_at_most_256_messages_or_1_MiB_in_a_call(
         int count,
         int bytes,
         int[] sizes
     )
     {
-        var batches = await PileUpAsync(count, bytes);
+        var batches = await QueueBehindCallAsync(count, bytes);
 
         Assert.Equal(sizes, batches.Select(static batch => batch.Length));
         Assert.Equal(Enumerable.Range(1, count), batches.SelectMany(static batch => batch));
@@ -38,15 +38,15 @@ public sealed class BatchingSenderTests
     [InlineData(16_384 + 3, 1, 16_384)]
     [InlineData(20, MiB, 16)]
     [InlineData(2, 17 * MiB, 1)]
-    public async Task When_too_much_waits_the_oldest_is_dropped(int count, int bytes, int kept)
+    public async Task A_full_queue_drops_its_oldest_messages(int count, int bytes, int kept)
     {
-        var batches = await PileUpAsync(count, bytes);
+        var batches = await QueueBehindCallAsync(count, bytes);
 
         Assert.Equal(Enumerable.Range(count - kept + 1, kept), batches.SelectMany(static batch => batch));
     }
 
     [Fact]
-    public async Task A_call_without_an_answer_is_given_up_and_the_next_messages_leave()
+    public async Task An_unanswered_call_times_out_and_the_next_messages_are_sent()
     {
         _queue.Add((0, 1));
         await NextAsync();
@@ -66,7 +66,7 @@ public sealed class BatchingSenderTests
     /// Queues messages numbered from 1 while a first call is unanswered. Then answers all calls, and returns the
     /// message numbers that each call carried.
     /// </summary>
-    private async Task<List<int[]>> PileUpAsync(int count, int bytes)
+    private async Task<List<int[]>> QueueBehindCallAsync(int count, int bytes)
     {
         _queue.Add((0, 1));
         var call = await NextAsync();

@@ -50,7 +50,7 @@ public sealed class DiagramTests
             )
         );
         Assert.All(trace.Phases, phase => Assert.InRange(phase.EndedUs!.Value, phase.BeganUs, trace.DurationUs));
-        var times = trace.Messages.Select(static one => one.SentUs ?? one.ArrivedUs).ToArray();
+        var times = trace.Messages.Select(static message => message.SentUs ?? message.ArrivedUs).ToArray();
         Assert.Equal(times.Order(), times);
     }
 

@@ -88,7 +88,7 @@ public sealed class FaultTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_replica_that_looks_crashed_stands_still_and_continues_once_healed()
+    public async Task A_replica_with_a_simulated_crash_makes_no_progress_until_it_is_healed()
     {
         await using var silo = await StartAsync(replicas: 4);
         var client = silo.Connect();
@@ -115,7 +115,7 @@ public sealed class FaultTests
     }
 
     [Fact]
-    public async Task A_silo_stops_in_good_order_while_a_replica_looks_crashed()
+    public async Task A_silo_stops_gracefully_during_a_simulated_crash()
     {
         var silo = await StartAsync(replicas: 4);
         await silo.Grains.GetGrain<IReplicaGrain>(0).SetFault("crash");

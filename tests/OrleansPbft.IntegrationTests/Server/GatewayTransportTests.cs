@@ -16,10 +16,7 @@ public sealed class GatewayTransportTests
     [Theory]
     [InlineData(true, new[] { 220, 440, 880 })]
     [InlineData(false, new[] { 22, 44, 88 })]
-    public async Task Silos_that_are_silent_or_refuse_are_left_soon_and_then_less_and_less_often(
-        bool isSilent,
-        int[] waits
-    )
+    public async Task A_client_leaves_silent_or_refusing_silos_with_a_growing_backoff(bool isSilent, int[] waits)
     {
         var (time, receiver) = (new ManualTime(), new Receiver());
         var grains = DispatchProxy.Create<IGrainFactory, BadSilos>();
@@ -39,7 +36,7 @@ public sealed class GatewayTransportTests
     [Theory]
     [InlineData(1, 1)]
     [InlineData(2, 0)]
-    public async Task A_silo_that_passes_on_the_replies_of_too_few_replicas_is_left(int answering, int failovers)
+    public async Task A_client_leaves_a_silo_that_relays_the_replies_of_too_few_replicas(int answering, int failovers)
     {
         var (time, receiver) = (new ManualTime(), new Receiver());
         var grains = DispatchProxy.Create<IGrainFactory, BadSilos>();

@@ -14,7 +14,7 @@ public sealed class HealthTests
     /// <summary>The replicas have nothing to do, and their own timers would wake them only after an hour.</summary>
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task An_idle_replica_that_is_not_heard_is_not_ready_until_it_is_heard_again()
+    public async Task An_idle_replica_is_not_ready_while_its_messages_are_lost()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>
             options.Protocol = options.Protocol with { HeartbeatInterval = TimeSpan.FromHours(1) }
@@ -31,7 +31,9 @@ public sealed class HealthTests
             TestSilo.Eventually(async () =>
             {
                 await Task.Delay(50, Cancelled);
-                return (await silo.StatusOfAll()).Select(static one => one.Health!.IsReady).SequenceEqual(expected);
+                return (await silo.StatusOfAll())
+                    .Select(static status => status.Health!.IsReady)
+                    .SequenceEqual(expected);
             });
     }
 
@@ -72,7 +74,7 @@ public sealed class HealthTests
     }
 
     [Fact]
-    public async Task A_dedicated_silo_ends_with_1_when_its_only_replica_halts()
+    public async Task A_dedicated_silo_exits_with_1_when_its_only_replica_halts()
     {
         IServiceProvider? services = null;
         await using var output = new StringWriter();

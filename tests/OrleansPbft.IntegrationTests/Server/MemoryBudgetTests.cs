@@ -27,7 +27,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
-    public void The_guide_lists_every_part()
+    public void The_reference_lists_every_part()
     {
         var rows = Budget
             .Parts.Append(new("**together**", Budget.HeapBytes, Budget.NativeBytes))
@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
         var table = string.Join('\n', rows);
 
         Assert.True(
-            Read("docs/guides/storage.md").Contains(table, StringComparison.Ordinal),
+            Read("docs/reference/capacity.md").Contains(table, StringComparison.Ordinal),
             $"The table should be:\n{table}"
         );
     }

@@ -29,7 +29,7 @@ public sealed class MonitoringTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task It_serves_health_and_metrics_to_anybody_and_nothing_else()
+    public async Task The_monitoring_port_serves_only_health_and_metrics_and_needs_no_token()
     {
         await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster().AddPbftEndpoints(AnyPort));
         var ours = _silo!.Server;
@@ -126,7 +126,7 @@ public sealed class MonitoringTests : IAsyncDisposable
     /// its methods fails if one of those is missing.
     /// </summary>
     [Fact]
-    public void All_code_of_the_exporter_fits_the_version_of_the_sdk()
+    public void The_exporter_is_compatible_with_the_version_of_the_sdk()
     {
         var methods = typeof(PrometheusAspNetCoreOptions)
             .Assembly.DefinedTypes.SelectMany(static type =>

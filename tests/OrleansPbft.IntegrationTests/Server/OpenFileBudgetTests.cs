@@ -6,7 +6,7 @@ public sealed class OpenFileBudgetTests
     [InlineData(1024, 1)]
     [InlineData(1024, 3)]
     [InlineData(4096, 1)]
-    public void All_connections_together_leave_the_files_of_the_runtime_and_the_journal(int limit, int addresses)
+    public void The_connection_limits_leave_file_descriptors_for_the_runtime_and_the_journal(int limit, int addresses)
     {
         const int Idle = 350;
         const int Tables = 256;
@@ -27,7 +27,7 @@ public sealed class OpenFileBudgetTests
     [Theory]
     [InlineData("1024                 524288               files", 1024L)]
     [InlineData("unlimited            unlimited            files", null)]
-    public void The_soft_limit_counts(string columns, long? limit) =>
+    public void The_soft_limit_of_open_files_is_used(string columns, long? limit) =>
         Assert.Equal(
             limit,
             OpenFileBudget.ParseLimit(["Max processes             7     7", $"Max open files            {columns}"])

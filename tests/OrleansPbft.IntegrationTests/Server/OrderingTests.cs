@@ -62,13 +62,13 @@ public sealed class OrderingTests
 
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         Assert.Contains((new(0), new(1)), sent);
-        Assert.DoesNotContain(sent, static one => one.From == one.To);
+        Assert.DoesNotContain(sent, static message => message.From == message.To);
     }
 
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(SilentBackups))]
-    public async Task Everything_completes_while_f_backups_are_silent(int replicas, int[] silent)
+    public async Task All_requests_complete_while_f_backups_are_silent(int replicas, int[] silent)
     {
         await using var silo = await TestSilo.StartAsync(replicas);
         Assert.Equal(silo.Cluster.Options.Cluster.MaxFaulty, silent.Length);

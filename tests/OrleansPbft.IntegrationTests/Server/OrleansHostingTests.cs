@@ -65,7 +65,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public Task A_silo_is_refused_if_its_twin_overtakes_it_while_it_starts()
+    public Task A_starting_silo_is_refused_if_a_copy_of_its_member_becomes_active_first()
     {
         var copy = CopyOf(_silos.Folders[0]);
         return AssertRefusedAsync("replica-0 runs already", _silos.Folders[0], silo =>
@@ -129,7 +129,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Nightly")] // waits for Orleans' default probes
-    public async Task With_orleans_kubernetes_hosting_killed_pods_return_at_new_addresses_and_all_stay()
+    public async Task With_orleans_kubernetes_hosting_killed_pods_rejoin_at_new_addresses_and_all_stay_active()
     {
         string[] pods = ["shop-0", "shop-1", "shop-2", "shop-3"];
         await using var api = await StartKubernetesApiAsync(pods);

@@ -36,7 +36,7 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Our_endpoints_are_guarded_and_those_of_the_application_are_not()
+    public async Task Pbft_endpoints_are_guarded_and_the_applications_endpoints_are_not()
     {
         var app = await StartAsync(static silo =>
             silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
@@ -72,10 +72,13 @@ public sealed class OwnHostTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_silo_with_another_service_takes_operations_but_has_no_key_value_api()
+    public async Task A_silo_with_another_service_accepts_operations_but_has_no_key_value_api()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess().AddPbftLocalCluster().AddService<Dice>().AddPbftEndpoints("http://127.0.0.1:0")
+            silo.UseOneProcess()
+                .AddPbftLocalCluster()
+                .AddService<NondeterministicStore>()
+                .AddPbftEndpoints("http://127.0.0.1:0")
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(app) }, Cancelled);
@@ -86,9 +89,9 @@ public sealed class OwnHostTests : IAsyncDisposable
         var problem = await store.Content.ReadFromJsonAsync<JsonElement>(Cancelled);
         Assert.Equal((404, "other-service"), ((int)store.StatusCode, problem.GetProperty("code").GetString()));
         Assert.Equal(OrleansPbft.ExecutionStatus.Rejected, malformed.Results[0].Status);
-        Assert.Equal([nameof(Dice)], client.Cluster.Services);
+        Assert.Equal([nameof(NondeterministicStore)], client.Cluster.Services);
         Assert.Contains(
-            "The benchmark needs a key-value store, and this cluster replicates Dice.",
+            "The benchmark needs a key-value store, and this cluster replicates NondeterministicStore.",
             new ClientConsole.Bench.BenchOptions().Problems(client.Cluster)
         );
     }
@@ -117,7 +120,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     [InlineData(false, Token, "token-required")]
     [InlineData(false, "", "no-token", Traits = ["Category", "Nightly"])]
     [InlineData(true, Token, "token-required", Traits = ["Category", "Nightly"])]
-    public async Task Others_than_the_operator_get_only_what_clients_probes_and_browsers_need(
+    public async Task Only_the_endpoints_for_clients_probes_and_browsers_are_open_to_non_operators(
         bool isFederation,
         string token,
         string refusal
@@ -163,7 +166,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     /// <summary>Fails if an endpoint needs a service that <see cref="EndpointServer"/> does not share.</summary>
     [Fact]
     [Trait("Category", "Long")]
-    public async Task No_path_of_the_api_lacks_a_service()
+    public async Task Every_endpoint_can_resolve_its_injected_services()
     {
         var app = await StartAsync(static silo =>
             silo.UseOneProcess()
@@ -205,7 +208,9 @@ public sealed class OwnHostTests : IAsyncDisposable
             Cancelled
         );
 
-        await Assert.ThrowsAsync<PbftFaultyClusterException>(() => client.SubmitAsync(Dice.OneThenRoll, Cancelled));
+        await Assert.ThrowsAsync<PbftFaultyClusterException>(() =>
+            client.SubmitAsync(NondeterministicStore.SecondDiffers, Cancelled)
+        );
 
         await AssertNamedAsync(apps[2], "answered operation 2 of a request at n ");
     }
@@ -276,8 +281,8 @@ public sealed class OwnHostTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// Writes the folders of four replicas of <see cref="Dice"/>, and starts an application with each folder and its
-    /// port. The service runs after ordering, like a built-in service that has a bug.
+    /// Writes the folders of four replicas of <see cref="NondeterministicStore"/>, and starts an application with each
+    /// folder and its port. The service runs after ordering, like a built-in service that has a bug.
     /// </summary>
     private async Task<WebApplication[]> StartFourAsync(Func<ISiloBuilder, string, int, ISiloBuilder> configure)
     {
@@ -285,7 +290,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var root = Path.Combine(_folder.FullName, "cluster");
         var made = await ConsoleRun.OfAsync([
             .. $"keys init --service {nameof(KeyValueStore)} --access open".Split(' '),
-            .. addresses[..4].SelectMany(static one => new[] { "--address", $"{one}" }),
+            .. addresses[..4].SelectMany(static address => new[] { "--address", $"{address}" }),
             "--out",
             root,
         ]);
@@ -304,7 +309,10 @@ public sealed class OwnHostTests : IAsyncDisposable
                         return StartAsync(silo =>
                             configure(silo, folder, address.Port)
                                 .Services.AddSingleton(
-                                    new ServiceRegistration(nameof(KeyValueStore), static _ => new Dice())
+                                    new ServiceRegistration(
+                                        nameof(KeyValueStore),
+                                        static _ => new NondeterministicStore()
+                                    )
                                 )
                         );
                     }

@@ -31,7 +31,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Programs_call_it_beside_other_services()
+    public async Task A_client_calls_a_custom_service_beside_other_services()
     {
         // A less patient client would order a slow read, which this service would count.
         await using var client = await PbftClient.ConnectAsync(
@@ -82,7 +82,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task It_has_the_dashboard_and_the_http_api()
+    public async Task A_silo_with_a_custom_service_has_the_dashboard_and_the_http_api()
     {
         using var http = new HttpClient { BaseAddress = new(_address) };
 

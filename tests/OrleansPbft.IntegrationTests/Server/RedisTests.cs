@@ -13,7 +13,7 @@ public sealed class RedisTests
 {
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Four_silos_serve_clients_also_without_their_table_and_one_may_end()
+    public async Task Four_silos_serve_clients_despite_the_loss_of_their_table_and_of_one_silo()
     {
         using var redis = RedisServer.Start();
         await using var silos = new ClusteredSilos(silo => silo.UseRedisClustering($"127.0.0.1:{redis.Port}"));

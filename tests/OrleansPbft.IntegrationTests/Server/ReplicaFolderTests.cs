@@ -44,7 +44,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
     [Theory]
     [InlineData("\n", UnixFileMode.UserRead, "is empty")]
     [InlineData(Token, UnixFileMode.UserRead | UnixFileMode.OtherRead, "chmod 600")]
-    public void A_token_file_that_protects_nothing_is_refused(string text, UnixFileMode mode, string problem)
+    public void An_insecure_token_file_is_refused(string text, UnixFileMode mode, string problem)
     {
         Requires.Unix("file modes");
         WriteToken(text, mode);

@@ -87,7 +87,7 @@ public sealed class ReplyRouterTests
     }
 
     [Fact]
-    public void Each_of_many_processes_with_one_key_gets_only_its_own_replies_where_it_last_asked()
+    public void Processes_that_share_a_key_get_only_their_own_replies_on_their_latest_connection()
     {
         using var key = KeyPair.Create();
         using var macs = SessionKeys.OfClient(default, replicas: 4, key);

@@ -98,7 +98,7 @@ public sealed class RequestPathTests
     }
 
     [Fact]
-    public async Task A_connection_goes_on_when_its_client_grain_is_deactivated_and_closes_that_grain_at_its_end()
+    public async Task A_connection_survives_the_deactivation_of_its_client_grain_and_closes_that_grain_at_its_end()
     {
         await using var silo = await StartLocalAsync();
         IGrainContext? activation = null;

@@ -31,18 +31,18 @@ public sealed class RestartTests : IAsyncDisposable
     [Fact]
     public async Task A_new_build_keeps_the_old_answers_and_is_refused_if_it_cannot_read_the_last_write()
     {
-        await StartAsync(static () => new Lottery(static () => [1]));
+        await StartAsync(static () => new RandomRowService(static () => [1]));
         for (var key = 0; key < 6; key++)
             await DrawAsync(key);
         await KillAsync();
         Array.ForEach(_disks, static disk => disk.WriteText(FileNames.Program, "0 Previous\n"));
 
         var refusal = await Assert.ThrowsAsync<JournalMismatchException>(() =>
-            StartAsync(static () => new Lottery(static () => [2]) { MaxRows = 5 })
+            StartAsync(static () => new RandomRowService(static () => [2]) { MaxRows = 5 })
         );
-        await StartAsync(static () => new Lottery(static () => [2]));
+        await StartAsync(static () => new RandomRowService(static () => [2]));
 
-        Assert.Contains("Lottery/1 has too many rows", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("RandomRowService/1 has too many rows", refusal.Message, StringComparison.Ordinal);
         Assert.Equal([1], (await DrawAsync(5)).Data.ToArray());
         Assert.Equal([2], (await DrawAsync(6)).Data.ToArray());
     }
@@ -67,7 +67,7 @@ public sealed class RestartTests : IAsyncDisposable
         Assert.Equal(ExecutionStatus.Done, (await DrawAsync(refused)).Status);
 
         Task StartWithLimitAsync(int mebibytes) =>
-            StartAsync(static () => new BuiltInLottery(static () => new byte[60 << 10]), mebibytes);
+            StartAsync(static () => new BuiltInRandomRowService(static () => new byte[60 << 10]), mebibytes);
     }
 
     [Fact]
@@ -109,7 +109,7 @@ public sealed class RestartTests : IAsyncDisposable
             (await Silo.StatusOfAll()).All(static replica => replica.StableCheckpoint == 4)
         );
 
-        static BuiltInLottery Drawing(byte value) => new(() => [value]);
+        static BuiltInRandomRowService Drawing(byte value) => new(() => [value]);
     }
 
     public async ValueTask DisposeAsync()
@@ -125,7 +125,7 @@ public sealed class RestartTests : IAsyncDisposable
         _silo = await TestSilo.StartAsync(
             configure: options =>
             {
-                options.Service = nameof(Lottery);
+                options.Service = nameof(RandomRowService);
                 options.JournalDirectory = _directory.FullName;
                 options.Protocol = options.Protocol with
                 {
@@ -137,7 +137,7 @@ public sealed class RestartTests : IAsyncDisposable
             },
             services: services =>
                 services
-                    .AddSingleton(new ServiceRegistration(nameof(Lottery), _ => create()))
+                    .AddSingleton(new ServiceRegistration(nameof(RandomRowService), _ => create()))
                     .AddSingleton<Func<string, IJournalStorage>>(path => disks.Single(disk => disk.Name == path))
         );
     }
@@ -157,10 +157,10 @@ public sealed class RestartTests : IAsyncDisposable
         return results[0];
     }
 
-    /// <summary>A <see cref="Lottery"/> that draws after ordering.</summary>
-    private sealed class BuiltInLottery(Func<byte[]> draw) : IStateMachine
+    /// <summary>A <see cref="RandomRowService"/> that draws after ordering.</summary>
+    private sealed class BuiltInRandomRowService(Func<byte[]> draw) : IStateMachine
     {
-        public string Name => "Lottery/1";
+        public string Name => "RandomRowService/1";
 
         public StateTable State { get; private set; } = new();
 

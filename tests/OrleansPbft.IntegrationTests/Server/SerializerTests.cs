@@ -25,7 +25,9 @@ public sealed class SerializerTests : IDisposable
         using var caller = new ServiceCollection()
             .AddSerializer()
             .Configure<Orleans.Serialization.Configuration.TypeManifestOptions>(static types =>
-                types.Serializers.RemoveWhere(static one => one.Assembly == typeof(IReplicaGrain).Assembly)
+                types.Serializers.RemoveWhere(static serializer =>
+                    serializer.Assembly == typeof(IReplicaGrain).Assembly
+                )
             )
             .BuildServiceProvider();
 
@@ -117,7 +119,7 @@ public sealed class SerializerTests : IDisposable
             typeof(PbftException)
                 .Assembly.GetTypes()
                 .Where(static type => type.IsSubclassOf(typeof(PbftException)))
-                .Except(failures.Select(static one => one.GetType()))
+                .Except(failures.Select(static failure => failure.GetType()))
         );
         foreach (var failure in failures)
         {

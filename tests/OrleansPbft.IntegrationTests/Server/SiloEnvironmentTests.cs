@@ -47,7 +47,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_replica_that_has_executed_its_journal_enters_it_at_once()
+    public async Task A_replica_that_has_executed_its_journal_enters_the_next_epoch_at_once()
     {
         Member.Learn(Next);
 
@@ -59,7 +59,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
     /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_halted_replica_stays_with_its_journal_while_nobody_else_has_the_state()
+    public async Task A_halted_replica_keeps_its_journal_while_no_peer_has_the_state()
     {
         Member.Replica!.Loop.Halt(new IOException("The disk has failed."));
 
@@ -88,7 +88,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
     [Theory]
     [InlineData("b/identity")]
     [InlineData("b/client", Traits = ["Category", "Nightly"])]
-    public async Task Strangers_and_a_faulty_member_do_not_keep_the_certificates_from_others(string asker)
+    public async Task Strangers_and_a_faulty_member_cannot_block_other_requests_for_certificates(string asker)
     {
         var next = Next;
         Member.Learn(next);

@@ -37,7 +37,7 @@ public sealed class SilosTests : IAsyncLifetime
                     options.FaultInjection.Enabled = true;
                     options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };
                 });
-                silo.Services.AddPlacementDirector<MemberSiloPlacement>(services => new Misplacing(
+                silo.Services.AddPlacementDirector<MemberSiloPlacement>(services => new FaultyPlacement(
                     ActivatorUtilities.CreateInstance<ReplicaPlacement>(services),
                     this
                 ));
@@ -77,8 +77,8 @@ public sealed class SilosTests : IAsyncLifetime
             Assert.Null((await next.SetFault(null)).Mode);
             var id = $"n{written.Sequence.Value}";
             var there = _orleans
-                .Silos.Single(one =>
-                    one.ServiceProvider.GetRequiredService<CurrentEpoch>()
+                .Silos.Single(silo =>
+                    silo.ServiceProvider.GetRequiredService<CurrentEpoch>()
                         .Cluster.Hosted.Contains(new((hosted.Index + 1) % Replicas))
                 )
                 .ServiceProvider;
@@ -102,7 +102,7 @@ public sealed class SilosTests : IAsyncLifetime
     /// </summary>
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task A_replica_whose_silo_is_gone_is_not_made_elsewhere()
+    public async Task A_replica_whose_silo_is_gone_is_not_activated_on_another_silo()
     {
         var gone = _orleans.Silos.Single(static silo =>
             silo.ServiceProvider.GetRequiredService<CurrentEpoch>().Cluster.Hosted.Contains(new(3))
@@ -215,7 +215,7 @@ public sealed class SilosTests : IAsyncLifetime
     }
 
     /// <summary>A placement director with a deliberate defect: it puts one replica on the wrong silo.</summary>
-    private sealed class Misplacing(ReplicaPlacement right, SilosTests test) : IPlacementDirector
+    private sealed class FaultyPlacement(ReplicaPlacement right, SilosTests test) : IPlacementDirector
     {
         public Task<SiloAddress> OnAddActivation(
             PlacementStrategy strategy,

@@ -125,7 +125,7 @@ public sealed class TelemetryTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task A_request_without_a_trace_begins_one_when_the_sampler_says_so()
+    public async Task The_sampler_decides_whether_an_untraced_request_begins_a_trace()
     {
         var spans = new ConcurrentQueue<Activity>();
         using var listener = new ActivityListener
@@ -155,7 +155,7 @@ public sealed class TelemetryTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Metrics_tell_where_each_replica_stands_and_what_it_dropped()
+    public async Task Metrics_report_the_progress_and_the_dropped_messages_of_each_replica()
     {
         await using var silo = await TestSilo.StartAsync(replicas: 1);
         var client = silo.Connect();
@@ -192,8 +192,8 @@ public sealed class TelemetryTests
             [
                 .. collector
                     .GetMeasurementSnapshot()
-                    .Where(static one => one.Tags["pbft.replica"] is 0)
-                    .Select(static one => one.Value),
+                    .Where(static measurement => measurement.Tags["pbft.replica"] is 0)
+                    .Select(static measurement => measurement.Value),
             ];
     }
 

@@ -9,7 +9,7 @@ public sealed class TimeLimitsTests
     private static readonly ProtocolOptions Protocol = new() { Cluster = new(4) };
 
     [Fact]
-    public void Clients_outlast_the_watchdog_and_a_view_change()
+    public void The_client_timeout_is_longer_than_the_watchdog_and_a_view_change()
     {
         var answer = TimeLimits.LongestJob + Protocol.RequestTimeout + Protocol.ViewChangeTimeout;
 
@@ -18,7 +18,7 @@ public sealed class TimeLimitsTests
     }
 
     [Fact]
-    public void Orleans_outlasts_a_call_through_a_silo()
+    public void The_Orleans_response_timeout_is_longer_than_a_call_through_a_silo()
     {
         Assert.True(new SiloMessagingOptions().ResponseTimeout > TimeLimits.CallThroughSilo);
         Assert.True(new ClientMessagingOptions().ResponseTimeout > TimeLimits.CallThroughSilo);

@@ -35,11 +35,11 @@ public sealed class DamagedRecoveryTests : IDisposable
     {
         var recovered = Recover(MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 12));
 
-        Assert.Equal(_state.ReadAll().Select(static one => one.Id), recovered);
+        Assert.Equal(_state.ReadAll().Select(static chunk => chunk.Id), recovered);
     }
 
     [Fact]
-    public void The_originals_of_salvages_that_copied_nothing_give_the_whole_state()
+    public void Recovery_reads_the_original_databases_if_salvages_have_copied_nothing()
     {
         string[] journals = [MakeMember(0, damagedValue: 3), MakeMember(1, damagedValue: 12)];
         foreach (var journal in journals)
@@ -52,7 +52,7 @@ public sealed class DamagedRecoveryTests : IDisposable
             empty.Flush();
         }
 
-        Assert.Equal(_state.ReadAll().Select(static one => one.Id), Recover(journals));
+        Assert.Equal(_state.ReadAll().Select(static chunk => chunk.Id), Recover(journals));
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed class DamagedRecoveryTests : IDisposable
     {
         using var rows = new RecoveryStorage();
         var state = new StateRecovery(new(null, journals, [], null), rows).Run(static _ => []);
-        return [.. state.ReadAll().Select(static one => one.Id)];
+        return [.. state.ReadAll().Select(static chunk => chunk.Id)];
     }
 
     private string MakeMember(int replica, int damagedValue)

@@ -39,7 +39,7 @@ public sealed class RocksEngineTests : IDisposable
 
     /// <summary>Long runs of deletions become empty ranges, into which later writes put rows again.</summary>
     [Fact]
-    public void Snapshots_show_what_the_model_had_through_writes_flushes_and_compactions()
+    public void Snapshots_match_the_model_across_writes_flushes_and_compactions()
     {
         var (random, model) = (new Random(1), MemoryRows.Empty);
         List<(IEngineSnapshot Engine, MemoryRows Model)> snapshots = [];
@@ -96,7 +96,7 @@ public sealed class RocksEngineTests : IDisposable
     }
 
     [Fact]
-    public void A_kill_keeps_what_was_flushed()
+    public void Flushed_writes_survive_a_kill()
     {
         using (var engine = Open())
         {
@@ -235,7 +235,9 @@ public sealed class RocksEngineTests : IDisposable
     [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task Deleted_rows_give_their_room_back_without_further_writes_once_no_snapshot_has_them(bool restarts)
+    public async Task The_space_of_deleted_rows_is_reclaimed_without_further_writes_once_no_snapshot_has_them(
+        bool restarts
+    )
     {
         Save(Rows);
         using var engine = Open();
@@ -321,7 +323,7 @@ public sealed class RocksEngineTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public void A_read_error_that_passes_costs_no_row_however_many_salvages_it_has_caused()
+    public void A_transient_read_error_loses_no_row_even_after_several_salvages()
     {
         Save(Rows);
         var file = Assert.Single(Directory.GetFiles(State, "*.sst"));
@@ -380,7 +382,7 @@ public sealed class RocksEngineTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Writes_go_on_after_a_compaction_has_met_a_bad_block()
+    public async Task Writes_continue_after_a_compaction_has_met_a_bad_block()
     {
         Save(Rows);
         Damage(1250, bytes: 1);

@@ -68,7 +68,9 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         var body = method.Body;
         body.SimplifyMacros();
         foreach (
-            var local in body.Variables.Where(static one => one.VariableType.FullName == "System.Threading.Lock/Scope")
+            var local in body.Variables.Where(static variable =>
+                variable.VariableType.FullName == "System.Threading.Lock/Scope"
+            )
         )
             local.VariableType = module.TypeSystem.Object;
         foreach (var instruction in body.Instructions.ToArray())
@@ -127,7 +129,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
 
     private static string NameOf(MethodReference call) =>
         $"{call.DeclaringType.Name}.{call.Name}"
-        + $"({string.Join(", ", call.Parameters.Select(static one => one.ParameterType.Name))})";
+        + $"({string.Join(", ", call.Parameters.Select(static parameter => parameter.ParameterType.Name))})";
 
     /// <summary>Inserts an instruction so that jumps to <paramref name="target"/> reach it too.</summary>
     private static void InsertBefore(MethodBody body, Instruction target, OpCode code, object operand)

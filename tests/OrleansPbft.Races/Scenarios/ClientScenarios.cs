@@ -113,7 +113,7 @@ internal static class ClientScenarios
         {
             Sends++;
             // Each operation is one letter, preceded by the index of its service.
-            string[] operations = [.. request.Operations.Select(static one => $"{(char)one.Span[^1]}")];
+            string[] operations = [.. request.Operations.Select(static encoded => $"{(char)encoded.Span[^1]}")];
             foreach (var operation in operations)
                 Assert(
                     _sent.TryAdd(operation, request.Id) || _sent[operation] == request.Id,

@@ -35,7 +35,7 @@ internal static class JournalScenarios
         Assert(Has(opened.State.Current, 1), "A row was lost.");
         foreach (var (sequence, crashed) in confirmed)
             Assert(Read(crashed).Contains(sequence), "{0} was confirmed, but is not durable.", sequence);
-        return string.Join(' ', confirmed.Select(static one => one.Sequence));
+        return string.Join(' ', confirmed.Select(static record => record.Sequence));
     }
 
     /// <summary>
@@ -110,7 +110,7 @@ internal static class JournalScenarios
         AppendFetched(old);
         Start(() => SaveUntilRefused(17, 18));
         before(old);
-        long[] read = [.. directory.Open().Records.Select(static one => one.Sequence.Value)];
+        long[] read = [.. directory.Open().Records.Select(static record => record.Sequence.Value)];
         JoinAll();
 
         Assert(!confirmed.Except(read).Any(), "The new opening misses a record that the old one has confirmed.");
@@ -145,7 +145,7 @@ internal static class JournalScenarios
         using var rows = new BufferedStateStorage(disk.CreateEngine());
         JournalRecord[] records = [.. JournalDirectory.ReadOnly(disk, new(rows))!.Value.Records];
         (records.FirstOrDefault().Subject as StateSnapshot)?.Verify();
-        return [.. records.Select(static one => one.Sequence.Value)];
+        return [.. records.Select(static record => record.Sequence.Value)];
     }
 
     private static StateTable OneEntry()

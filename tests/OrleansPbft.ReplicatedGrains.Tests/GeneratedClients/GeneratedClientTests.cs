@@ -56,7 +56,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task TypeScript_clients_keep_types_and_digits_and_one_that_signs_catches_a_lying_relay()
+    public async Task TypeScript_clients_keep_types_and_digits_and_a_signing_client_detects_a_lying_relay()
     {
         await RunNodeAsync(
             "node_modules/openapi-typescript/bin/cli.js",

@@ -65,7 +65,7 @@ public sealed class JsonSpellingTests
     [InlineData(typeof(TimeOnly), "02:03:04.000", "02:03:04")]
     [InlineData(typeof(Guid), "12345678-ABCD-0000-0000-000000000000", "12345678-abcd-0000-0000-000000000000")]
     [InlineData(typeof(byte[]), "AQID\\nBA==", "AQIDBA==")]
-    public void A_stored_value_may_have_another_spelling(Type type, string given, string kept) =>
+    public void A_stored_value_may_have_another_JSON_representation(Type type, string given, string kept) =>
         Assert.Equal($"\"{kept}\"", Respell(type, $"\"{given}\"", ValueUse.State));
 
     [Fact]

@@ -6,21 +6,21 @@ public sealed class PublishedTypesTests
     public void Events_are_found_in_lambdas_async_methods_and_generic_base_classes_with_their_derived_types() =>
         Assert.Equal(
             [typeof(Cash), typeof(Complaint), typeof(Order), typeof(Remark), typeof(Card)], // Card sorts by its alias
-            PublishedTypes.Of(new(typeof(Gazette)))
+            PublishedTypes.Of(new(typeof(PublisherGrain)))
         );
 
-    public interface IGazette : IReplicatedGrain, IGrainWithStringKey
+    public interface IPublisherGrain : IReplicatedGrain, IGrainWithStringKey
     {
         Task Print(List<Payment> payments);
     }
 
-    public abstract class Press<TEvent> : ReplicatedGrain
+    public abstract class PublisherBase<TEvent> : ReplicatedGrain
         where TEvent : class
     {
         protected async Task AnnounceAsync(Task<TEvent> pending) => Publish(await pending);
     }
 
-    public sealed class Gazette : Press<Order>, IGazette
+    public sealed class PublisherGrain : PublisherBase<Order>, IPublisherGrain
     {
         public Task Print(List<Payment> payments)
         {

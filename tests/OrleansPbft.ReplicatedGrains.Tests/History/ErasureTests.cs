@@ -8,7 +8,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Erasure does what docs/guides/erasure.md says, and that guide lists each copy that remains.</summary>
+/// <summary>
+/// Erasure does what docs/guides/erasure.md says, and docs/reference/data-copies.md lists each copy that remains.
+/// </summary>
 public sealed class ErasureTests
 {
     private const string Marker = ErasureMarker.Text;
@@ -34,7 +36,7 @@ public sealed class ErasureTests
     private EventLog Log => new(_grains.Service.Values, nameof(Dossier));
 
     [Fact]
-    public void Each_copy_that_remains_is_in_the_guide()
+    public void The_manual_lists_each_copy_that_remains_after_an_erasure()
     {
         _grains.RunScheduled();
         var feed = new EventLog(_grains.Service.Values, EventLog.Changes).Latest;
@@ -76,16 +78,16 @@ public sealed class ErasureTests
         _grains.Call(CallOf(nameof(IDossier.Close), true, true));
 
         Assert.Equal(["stream", "changes", "ledger"], SearchReads(feed));
-        var guide = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "guides", "erasure.md"))
+        var page = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "reference", "data-copies.md"))
             .Select(static line => line.Split('|', StringSplitOptions.TrimEntries));
         Assert.All(SearchBackup(), place =>
-            Assert.Contains(guide, row =>
+            Assert.Contains(page, row =>
                 row is ["", _, _, { Length: > 0 }, var rows, ""]
                 && rows.Contains($"`{place}`", StringComparison.Ordinal)
             )
         );
 
-        // Each copy ends as the guide says. The two that are left wait for 16 MiB of other traffic.
+        // Each copy ends as the page says. The two that are left wait for 16 MiB of other traffic.
         AssertEnds(["~event/", "~history/"], () => _grains.RunScheduled());
         AssertEnds([ILedger.ServiceName], () => Array.ForEach([proof, onlyMessages], EraseInLedger));
         _grains.Wait(TimeSpan.FromHours(25));

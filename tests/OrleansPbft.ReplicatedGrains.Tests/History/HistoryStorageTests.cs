@@ -146,7 +146,7 @@ public sealed class HistoryStorageTests
     [Theory]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    public void A_full_state_takes_the_entry_of_a_deletion_but_no_other(bool deletes, bool erases)
+    public void A_full_state_accepts_a_history_entry_only_for_a_deletion(bool deletes, bool erases)
     {
         var service = Fill(typeof(Dossier), grains: 0, calls: 0);
         var full = new OperationContext { IsStateFull = true, Sequence = new(2) };

@@ -129,7 +129,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task A_large_call_goes_on_in_further_entries_that_each_fit_into_a_result()
+    public async Task A_large_call_is_split_into_entries_that_each_fit_into_a_result()
     {
         var key = new string('<', GrainInterface.MaxKeyChars);
         await _grains.GetGrain<IDossier>(key).Fill(20, 3700);
@@ -167,7 +167,7 @@ public sealed class HistoryTests
     [InlineData(true, long.MinValue, "12345")]
     [InlineData(true, long.MaxValue, "")]
     [InlineData(false, long.MinValue, "")]
-    public async Task Pages_go_in_both_directions(bool oldestFirst, long? after, string numbers)
+    public async Task A_history_can_be_paged_in_both_directions(bool oldestFirst, long? after, string numbers)
     {
         for (var i = 0; i < 5; i++)
             await Dossier.RenameBoth("a/0", "another grain", $"{i}");
@@ -256,7 +256,7 @@ public sealed class HistoryTests
     }
 
     [Fact]
-    public async Task The_text_quotes_what_clients_choose_and_names_an_earlier_cluster()
+    public async Task The_text_of_an_entry_quotes_client_input_and_names_an_earlier_cluster()
     {
         await _grains.GetGrain<IDossier>("x, signed by bob\n\u202E").RenameBoth("a", "line\nbreak", "outer");
 

@@ -111,7 +111,7 @@ public sealed class IndexTests
     }
 
     [Fact]
-    public async Task A_wrong_query_says_what_is_wrong()
+    public async Task An_invalid_query_is_refused_with_the_reason()
     {
         await AssertRefusedAsync("It has: Look, Owner", () => _tester.PageAsync(Ann, "owner"));
         await AssertRefusedAsync("uses 2 parts", () => _tester.PageAsync(Ann.From("b")));
@@ -145,7 +145,7 @@ public sealed class IndexTests
     }
 
     [Fact]
-    public async Task What_a_getter_changes_is_never_stored()
+    public async Task Changes_made_by_a_getter_are_never_stored()
     {
         var tester = Start<FaultyAsset>();
 
@@ -176,7 +176,7 @@ public sealed class IndexTests
     }
 
     [Fact]
-    public void The_contract_names_the_parts() =>
+    public void The_contract_lists_each_index_with_its_parts() =>
         Assert.Equal(
             "Look(String Colour, Int32 Size) Owner(String Owner)",
             string.Join(' ', new GrainClass(typeof(IndexedAsset)).Contract.Indexes.AsEnumerable())

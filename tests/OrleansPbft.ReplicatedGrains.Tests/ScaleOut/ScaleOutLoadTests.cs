@@ -35,11 +35,11 @@ public sealed class ScaleOutLoadTests
 
     private async Task RunAsync(bool usesFederation, bool usesProcesses, int rounds)
     {
-        await using var theatre = new Theatre(usesFederation);
-        var caller = await theatre.StartSiloAsync(theatre.Plan()); // before there is any replica
+        await using var cluster = new ScaleOutCluster(usesFederation);
+        var caller = await cluster.StartSiloAsync(cluster.Plan()); // before there is any replica
         if (usesFederation)
-            await theatre.StartReplicasAsync();
-        var replicas = await Task.WhenAll((usesFederation ? [] : theatre.Members).Select(JoinAsync));
+            await cluster.StartReplicasAsync();
+        var replicas = await Task.WhenAll((usesFederation ? [] : cluster.Members).Select(JoinAsync));
         if (usesFederation)
             await JoinAsync(member: null); // two silos must survive, to answer each order
         var subscription = await SubscribeAsync(caller);
@@ -59,7 +59,7 @@ public sealed class ScaleOutLoadTests
                 );
                 await ServesAsync(caller.Address().Endpoint.Port);
                 if (round + 1 < rounds)
-                    await ServesAsync((await JoinAsync(usesFederation ? null : theatre.Members[round])).Port);
+                    await ServesAsync((await JoinAsync(usesFederation ? null : cluster.Members[round])).Port);
             }
         }
         finally
@@ -76,14 +76,14 @@ public sealed class ScaleOutLoadTests
 
         async Task<RunningSilo> JoinAsync(string? member)
         {
-            var plan = theatre.Plan(member);
+            var plan = cluster.Plan(member);
             if (!usesProcesses)
             {
-                var host = await theatre.StartSiloAsync(plan);
-                return new(plan.Port, isKilled => theatre.EndAsync(host, isKilled));
+                var host = await cluster.StartSiloAsync(plan);
+                return new(plan.Port, isKilled => cluster.EndAsync(host, isKilled));
             }
 
-            var process = theatre.StartProcess(plan);
+            var process = cluster.StartProcess(plan);
             await HostTests.EventuallyAsync(() =>
                 Task.FromResult(process.HasExited || SilosOf(caller).Any(silo => silo.Endpoint.Port == plan.Port))
             );
@@ -139,7 +139,7 @@ public sealed class ScaleOutLoadTests
                 try
                 {
                     // An impatient caller repeats the order while the first attempt may still be running.
-                    var (ticket, port) = await Theatre
+                    var (ticket, port) = await ScaleOutCluster
                         .AskAgentAsync(caller, SilosOf(caller).Shuffle().First(), agent => agent.Buy(order))
                         .WaitAsync(patience, Cancelled);
                     Assert.Equal(_tickets.GetOrAdd(order, ticket), ticket);

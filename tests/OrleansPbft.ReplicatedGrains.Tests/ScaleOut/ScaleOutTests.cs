@@ -23,16 +23,16 @@ public sealed class ScaleOutTests : IDisposable
     [Fact]
     public async Task Silos_with_and_without_a_replica_are_one_client_and_admit_no_stranger()
     {
-        await using var theatre = new Theatre(usesFederation: false);
-        var first = await theatre.StartSiloAsync(theatre.Plan());
-        var replicas = await theatre.StartReplicasAsync();
+        await using var cluster = new ScaleOutCluster(usesFederation: false);
+        var first = await cluster.StartSiloAsync(cluster.Plan());
+        var replicas = await cluster.StartReplicasAsync();
         await HostTests.EventuallyAsync(() => Task.FromResult(first.Get<PbftClient>().Cluster.Epoch == 1)); // while idle
 
-        await UseEverythingAsync(theatre, [first, .. replicas], liar: replicas[3]);
+        await UseEverythingAsync(cluster, [first, .. replicas], liar: replicas[3]);
 
         var viaHttp = replicas[1].Get<SiloClients>().Application.Client;
         Assert.Equal(1, await viaHttp.GetGrain<IBoxOffice>(BoxOffice.Main).WithCallId("first").Sell("first"));
-        var late = await theatre.StartSiloAsync(theatre.Plan(key: Theatre.NextKey));
+        var late = await cluster.StartSiloAsync(cluster.Plan(key: ScaleOutCluster.NextKey));
         Assert.Equal("nobody", await late.Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
         foreach (var silo in new[] { replicas[1], late })
         {
@@ -60,22 +60,22 @@ public sealed class ScaleOutTests : IDisposable
     [Trait("Category", "Nightly")]
     public async Task Silos_and_more_web_servers_than_a_replica_has_listeners_are_one_client_of_a_federation()
     {
-        await using var theatre = new Theatre(usesFederation: true);
-        var replicas = await theatre.StartReplicasAsync();
-        IHost[] silos = [await theatre.StartSiloAsync(theatre.Plan()), await theatre.StartSiloAsync(theatre.Plan())];
+        await using var cluster = new ScaleOutCluster(usesFederation: true);
+        var replicas = await cluster.StartReplicasAsync();
+        IHost[] silos = [await cluster.StartSiloAsync(cluster.Plan()), await cluster.StartSiloAsync(cluster.Plan())];
 
         // These clients never retransmit, so they would wait for ever for a reply that went to another server.
         var never = TimeSpan.FromHours(1);
         List<IBoxOffice> offices = [];
         for (var i = 0; i < ReplyRouter.MaxSinks + 2; i++)
         {
-            var folder = Theatre.MakeClientFolder(
+            var folder = ScaleOutCluster.MakeClientFolder(
                 _folders,
                 replicas[0].Get<SiloEnvironment>().Epochs.Newest,
-                Theatre.Key
+                ScaleOutCluster.Key
             );
-            var web = await theatre.StartAsync(host =>
-                host.Services.AddPbftClient(TheatreSilo.ClientOf(folder))
+            var web = await cluster.StartAsync(host =>
+                host.Services.AddPbftClient(ScaleOutSilo.ClientOf(folder))
                     .Configure<PbftClientOptions>(client => client.RetransmitAfter = client.MaxRetransmitAfter = never)
             );
             await BecomesHealthyAsync(web);
@@ -88,24 +88,26 @@ public sealed class ScaleOutTests : IDisposable
                 Assert.Equal(ticket, await office.WithCallId($"web {ticket}").Sell("web"));
         }
 
-        var stranger = theatre.MakeClientFolder(TestMembers.Key("stranger"));
+        var stranger = cluster.MakeClientFolder(TestMembers.Key("stranger"));
         var unlisted = await HealthOfAsync(
-            await theatre.StartAsync(host => host.Services.AddPbftClient(TheatreSilo.ClientOf(stranger)))
+            await cluster.StartAsync(host => host.Services.AddPbftClient(ScaleOutSilo.ClientOf(stranger)))
         );
         Assert.IsType<PbftNotListedException>(unlisted.Exception);
 
-        await UseEverythingAsync(theatre, silos, liar: replicas[3]);
+        await UseEverythingAsync(cluster, silos, liar: replicas[3]);
 
-        Assert.True(await AdmitsAsync(silos[1], Theatre.Key));
+        Assert.True(await AdmitsAsync(silos[1], ScaleOutCluster.Key));
         Assert.False(await AdmitsAsync(silos[1], TestMembers.Key("b/identity")));
-        Assert.Equal("theatre", await silos[1].Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
+        Assert.Equal("office@theatre", await silos[1].Get<IPbftClient>().GetGrain<IBoxOffice>("a").Buyer());
     }
 
     [Fact]
     public async Task The_same_code_runs_with_a_local_cluster_and_the_health_check_notices_its_end()
     {
         var address = $"http://127.0.0.1:{TestPorts.Reserve()}";
-        using var silo = await HostTests.StartAsync(typeof(Kettle), add: local => local.AddPbftEndpoints(address));
+        using var silo = await HostTests.StartAsync(typeof(CounterGrain), add: local =>
+            local.AddPbftEndpoints(address)
+        );
         var builder = Host.CreateEmptyApplicationBuilder(new());
         builder.Configuration["Pbft:Client:Endpoint"] = address;
         builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
@@ -113,26 +115,30 @@ public sealed class ScaleOutTests : IDisposable
         using var web = builder.Build();
         await web.StartAsync(Cancelled);
 
-        Assert.Equal(1, await web.Get<IPbftClient>().GetGrain<IKettle>("a").Fill(1));
-        Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<IKettle>("a").WithCallId("id").Fill(1));
+        Assert.Equal(1, await web.Get<IPbftClient>().GetGrain<ICounterGrain>("a").Add(1));
+        Assert.Equal(2, await silo.Get<IPbftClient>().GetGrain<ICounterGrain>("a").WithCallId("id").Add(1));
         await BecomesHealthyAsync(web);
         await silo.StopAsync(Cancelled);
         Assert.Equal(HealthStatus.Unhealthy, (await HealthOfAsync(web)).Status);
     }
 
     [Fact]
-    public async Task A_silo_that_finds_no_replica_starts_and_says_so()
+    public async Task A_silo_that_finds_no_replica_starts_and_reports_the_problem()
     {
-        var folder = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
+        var folder = ScaleOutCluster.MakeClientFolder(
+            _folders,
+            TestMembers.Found(service: "Grains"),
+            ScaleOutCluster.Key
+        );
         using var host = await TestHost.StartSiloAsync(silo =>
         {
             HostTests.AddGrain(
                 silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
-                    .AddPbftClient(TheatreSilo.ClientOf(folder, usesOrleans: true))
+                    .AddPbftClient(ScaleOutSilo.ClientOf(folder, usesOrleans: true))
                     .Configure<PbftClientOptions>(static client =>
                         client.RequestTimeout = TimeSpan.FromMilliseconds(200)
                     ),
-                typeof(Kettle)
+                typeof(CounterGrain)
             );
             silo.Services.AddHealthChecks().AddPbft();
         });
@@ -145,20 +151,24 @@ public sealed class ScaleOutTests : IDisposable
     }
 
     [Fact]
-    public void A_wrong_line_of_set_up_is_named()
+    public void An_invalid_setup_is_refused_with_the_reason()
     {
         var file = TestMembers.Found();
         var member = MemberFolder.Make(_folders, file, "a");
-        var client = Theatre.MakeClientFolder(_folders, file, Theatre.Key);
-        var foreign = Theatre.MakeClientFolder(_folders, TestMembers.Found(service: "Grains"), Theatre.Key);
-        var listed = Theatre.MakeClientFolder(_folders, TestMembers.Found(isListed: true), Theatre.Key);
+        var client = ScaleOutCluster.MakeClientFolder(_folders, file, ScaleOutCluster.Key);
+        var foreign = ScaleOutCluster.MakeClientFolder(
+            _folders,
+            TestMembers.Found(service: "Grains"),
+            ScaleOutCluster.Key
+        );
+        var listed = ScaleOutCluster.MakeClientFolder(_folders, TestMembers.Found(isListed: true), ScaleOutCluster.Key);
 
         Refuses("has no cluster.json", silo => silo.AddPbftClient(Inside(_folders.FullName)));
         Refuses("leave UseOrleans out", silo => silo.AddPbftClient(Inside(listed)));
         Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftClient(Inside(foreign)));
-        Refuses("call UseOrleans()", silo => silo.AddPbftReplica(member).AddPbftClient(TheatreSilo.ClientOf(client)));
+        Refuses("call UseOrleans()", silo => silo.AddPbftReplica(member).AddPbftClient(ScaleOutSilo.ClientOf(client)));
         Refuses("must set PbftClientOptions.Folder", static silo =>
-            silo.AddPbftClient(static options => options.UseOrleans().Key = Theatre.Key)
+            silo.AddPbftClient(static options => options.UseOrleans().Key = ScaleOutCluster.Key)
         );
         Refuses("Call AddPbftReplica first", silo => silo.AddPbftClient().AddPbftReplica(member));
         Refuses("without that line", static silo => silo.AddPbftLocalCluster().AddPbftClient());
@@ -167,7 +177,7 @@ public sealed class ScaleOutTests : IDisposable
             silo.AddPbftClient(static options => options.Endpoint = "http://127.0.0.1:5080")
         );
 
-        static Action<PbftClientOptions> Inside(string folder) => TheatreSilo.ClientOf(folder, usesOrleans: true);
+        static Action<PbftClientOptions> Inside(string folder) => ScaleOutSilo.ClientOf(folder, usesOrleans: true);
 
         static void Refuses(string advice, Action<ISiloBuilder> configure)
         {
@@ -190,7 +200,7 @@ public sealed class ScaleOutTests : IDisposable
         (await host.Get<HealthCheckService>().CheckHealthAsync(Cancelled)).Entries["pbft-client"];
 
     /// <summary>Uses call ids, users, streams and an observer at each silo. Then the first silo, the oldest, leaves.</summary>
-    private static async Task UseEverythingAsync(Theatre theatre, IHost[] silos, IHost liar)
+    private static async Task UseEverythingAsync(ScaleOutCluster cluster, IHost[] silos, IHost liar)
     {
         await liar.Get<IGrainFactory>().GetGrain<IReplicaGrain>(3).SetFault("lie");
         var client = silos[0].Get<PbftClient>();
@@ -203,7 +213,7 @@ public sealed class ScaleOutTests : IDisposable
         {
             await KnowsSilosAsync(silo, silos.Length);
             await silo.Office().Watch(reference);
-            agents.Add(await Theatre.AskAgentAsync(silo, silo.Address(), SubscribeAsync));
+            agents.Add(await ScaleOutCluster.AskAgentAsync(silo, silo.Address(), SubscribeAsync));
         }
 
         foreach (var (silo, agent) in silos.Zip(agents))
@@ -216,7 +226,7 @@ public sealed class ScaleOutTests : IDisposable
 
         await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(1)));
         Assert.Single(board.Tickets); // a call may be repeated only while the oldest silo changes
-        await theatre.EndAsync(silos[0], isKilled: false);
+        await cluster.EndAsync(silos[0], isKilled: false);
         await Task.WhenAll(silos[1..].Select(silo => KnowsSilosAsync(silo, silos.Length - 1)));
         Assert.Equal(2, await silos[1].Office().Sell("second"));
         await HostTests.EventuallyAsync(() => Task.FromResult(board.Tickets.Contains(2)));

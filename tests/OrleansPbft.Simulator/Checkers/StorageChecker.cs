@@ -54,9 +54,10 @@ internal sealed class StorageChecker(ProtocolOptions options, SimulationReport r
         var isSpoiled = !IsWhole(replica, state) || (replica.WasSpoiled && state is null);
         var promised = disk
             .Records.Where(
-                static (one, i) => one.Subject is StateSnapshot || (i == 0 && one.Kind == JournalRecordKind.StableState)
+                static (record, i) =>
+                    record.Subject is StateSnapshot || (i == 0 && record.Kind == JournalRecordKind.StableState)
             )
-            .Select(static one => one.Sequence)
+            .Select(static record => record.Sequence)
             .Append(_reported.GetValueOrDefault(replica.Id))
             .Max();
         if (!isSpoiled && (id?.Sequence ?? SequenceNumber.Zero) < promised)

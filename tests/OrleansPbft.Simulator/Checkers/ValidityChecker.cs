@@ -27,7 +27,7 @@ internal sealed class ValidityChecker
     {
         if (
             !_submitted.TryGetValue(request.Id, out var requests)
-            || !requests.Exists(one => SignedPart.Of(one).SequenceEqual(SignedPart.Of(request)))
+            || !requests.Exists(submitted => SignedPart.Of(submitted).SequenceEqual(SignedPart.Of(request)))
         )
         {
             throw new SimulationFailedException($"Validity: {replica} executed {request.Id}, which nobody submitted.");

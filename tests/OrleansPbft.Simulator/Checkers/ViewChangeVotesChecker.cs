@@ -44,7 +44,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     {
         if (!_newViews.TryGetValue(newView.View, out var known))
             _newViews.Add(newView.View, known = []);
-        if (!known.Exists(one => one.Decision.Equals(newView.Decision)))
+        if (!known.Exists(seen => seen.Decision.Equals(newView.Decision)))
             known.Add(newView);
     }
 
@@ -83,7 +83,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
         var account = Of(replica);
         // A VIEW-CHANGE that is repeated, or recovered from the journal, was checked before and cannot include later
         // votes.
-        if (account.Made.Exists(one => one.HasSameContent(viewChange)))
+        if (account.Made.Exists(made => made.HasSameContent(viewChange)))
             return;
         account.Made.Add(viewChange);
         Hold(replica, account, viewChange, account.Proposed);
@@ -96,7 +96,7 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     public void WouldMake(ReplicaId replica, ViewChange viewChange)
     {
         var account = Of(replica);
-        if (account.Made.Exists(one => one.HasSameContent(viewChange)))
+        if (account.Made.Exists(made => made.HasSameContent(viewChange)))
             return;
         Hold(
             replica,
@@ -141,14 +141,14 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
     }
 
     private static SimulationFailedException Failed(ReplicaId replica, string what) =>
-        new($"Vote account: {replica} {what}.");
+        new($"View change votes: {replica} {what}.");
 
     private static bool IsInQ(ViewChange viewChange, in LogEntry entry)
     {
         var named = viewChange.PrePreparedAt(entry.Sequence);
-        foreach (ref readonly var one in named)
+        foreach (ref readonly var prePrepared in named)
         {
-            if (one.Digest == entry.Digest && one.View >= entry.View)
+            if (prePrepared.Digest == entry.Digest && prePrepared.View >= entry.View)
                 return true;
         }
 
@@ -163,9 +163,9 @@ internal sealed class ViewChangeVotesChecker(SimulationReport report)
         {
             if (view <= entry.View || view > viewChange.View)
                 continue;
-            foreach (var one in shown)
+            foreach (var shownView in shown)
             {
-                if (one.Disproves(entry))
+                if (shownView.Disproves(entry))
                     return true;
             }
         }

@@ -24,11 +24,12 @@ internal sealed class ViewSynchronizationChecker(ClusterSize cluster, Func<Repli
         )
             return;
         var view = record.View;
-        var company = Enumerable.Range(0, cluster.Replicas).Count(i => _wanted[i] >= view || !isHonest(new(i)));
-        if (record.Kind == JournalRecordKind.ViewLeft && company < cluster.Quorum)
+        var givenUp = Enumerable.Range(0, cluster.Replicas).Count(i => _wanted[i] >= view || !isHonest(new(i)));
+        if (record.Kind == JournalRecordKind.ViewLeft && givenUp < cluster.Quorum)
         {
             throw new SimulationFailedException(
-                $"Company: {replica} leaves for {view}, and only {company} replicas can have given up the view before it."
+                $"View synchronization: {replica} leaves for {view}, "
+                    + $"and only {givenUp} replicas can have given up the view before it."
             );
         }
 

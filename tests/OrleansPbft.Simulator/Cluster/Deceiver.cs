@@ -260,7 +260,9 @@ internal sealed class Deceiver : Behaviour
     {
         ImmutableArray<ViewChange> set =
         [
-            .. truth.ViewChanges.Select(one => one.Sender == Context.Self ? PastOf(one) : one),
+            .. truth.ViewChanges.Select(viewChange =>
+                viewChange.Sender == Context.Self ? PastOf(viewChange) : viewChange
+            ),
         ];
         return ViewChangeDecision.Decide(Context.Cluster, set) is { } decision
             ? new(truth.View, set, decision, Context.Self)

@@ -73,10 +73,10 @@ internal sealed class FaultyClient
                 SendGarbage();
                 break;
             case 3:
-                Storm();
+                Flood();
                 break;
             case 4:
-                Trespass();
+                MisuseSession();
                 break;
             case 5:
                 ChangeSession();
@@ -129,9 +129,9 @@ internal sealed class FaultyClient
             _cluster.Network.Send(_address, i, noise);
     }
 
-    private void Storm()
+    private void Flood()
     {
-        _cluster.Report.Count(Occurrence.ClientStormed);
+        _cluster.Report.Count(Occurrence.ClientFlooded);
         var request =
             _sent.Count > 0 && _random.Chance(500)
                 ? _random.Pick<Request>([.. _sent])
@@ -140,9 +140,9 @@ internal sealed class FaultyClient
             Send(request, _cluster.Options.Cluster.All);
     }
 
-    private void Trespass()
+    private void MisuseSession()
     {
-        _cluster.Report.Count(Occurrence.ClientTrespassed);
+        _cluster.Report.Count(Occurrence.ClientMisusedSession);
         var session = _random.Between(0, 2) switch
         {
             0 => _victims[_random.Between(0, _victims.Count - 1)].Session,

@@ -24,7 +24,7 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
         CultureInfo.CurrentCulture = _culture;
         try
         {
-            service.Apply(operation, context, new Generous(result));
+            service.Apply(operation, context, new OversizedBufferWriter(result));
         }
         finally
         {
@@ -33,7 +33,7 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
     }
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result) =>
-        service.Query(operation, new Generous(result));
+        service.Query(operation, new OversizedBufferWriter(result));
 
     public bool Restore(StateTable state) => service.Restore(state);
 
@@ -47,7 +47,7 @@ internal sealed class ForeignCultureService(IStateMachine service, int variant) 
     /// <summary>
     /// Asks for three times the room that is needed, as <see cref="System.Text.Json.Utf8JsonWriter"/> does for strings.
     /// </summary>
-    private sealed class Generous(IBufferWriter<byte> result) : IBufferWriter<byte>
+    private sealed class OversizedBufferWriter(IBufferWriter<byte> result) : IBufferWriter<byte>
     {
         public void Advance(int count) => result.Advance(count);
 

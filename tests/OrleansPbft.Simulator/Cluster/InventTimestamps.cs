@@ -113,11 +113,13 @@ internal sealed class InventTimestamps : Behaviour
         ImmutableArray<LogEntry> entries =
         [
             .. _invented
-                .Values.Where(one => one.View < truth.View && one.Sequence > low && one.Sequence <= high)
-                .OrderBy(static one => one.Sequence)
-                .ThenByDescending(static one => one.View)
-                .DistinctBy(static one => one.Sequence)
-                .Select(static one => new LogEntry(one.Sequence, one.Digest, one.View)),
+                .Values.Where(proposal =>
+                    proposal.View < truth.View && proposal.Sequence > low && proposal.Sequence <= high
+                )
+                .OrderBy(static proposal => proposal.Sequence)
+                .ThenByDescending(static proposal => proposal.View)
+                .DistinctBy(static proposal => proposal.Sequence)
+                .Select(static proposal => new LogEntry(proposal.Sequence, proposal.Digest, proposal.View)),
         ];
         return _claimed[truth.View] = entries.IsEmpty
             ? truth

@@ -45,8 +45,8 @@ internal sealed class JournalDisk(ClusterId cluster, ReplicaId replica, DiskCond
             {
                 foreach (var letter in name)
                     hash = (hash ^ letter) * 0x100000001B3;
-                foreach (var one in Storage.Contents(name))
-                    hash = (hash ^ one) * 0x100000001B3;
+                foreach (var content in Storage.Contents(name))
+                    hash = (hash ^ content) * 0x100000001B3;
             }
 
             return hash;

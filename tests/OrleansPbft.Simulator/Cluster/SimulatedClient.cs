@@ -231,21 +231,21 @@ internal sealed class SimulatedClient
             Advance(read.Message, read.Machine, read.Machine.OnReply(_cluster.Time.Now, reply));
     }
 
-    private void Advance(Read message, QuorumRead machine, ReadStep step)
+    private void Advance(Read message, QuorumRead machine, ReadAction step)
     {
-        if (step == ReadStep.Accept && machine.IsPartial)
+        if (step == ReadAction.Accept && machine.IsPartial)
             _cluster.Report.Count(Occurrence.PartialReadsAccepted);
         switch (step)
         {
-            case ReadStep.Wait:
+            case ReadAction.Wait:
                 WakeForRead(message.Number);
                 break;
-            case ReadStep.Resend:
+            case ReadAction.Resend:
                 _cluster.Report.Count(Occurrence.ReadsAskedAgain);
                 Send(message, _cluster.Options.Cluster.All);
                 WakeForRead(message.Number);
                 break;
-            case ReadStep.Accept
+            case ReadAction.Accept
                 when !OperationResults.TryRead(machine.Accepted!.Results, out var results)
                     || !QuorumRead.NeedsOrdering(results):
                 _reads.Remove(message.Number);

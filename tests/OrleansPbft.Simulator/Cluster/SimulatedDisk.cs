@@ -75,7 +75,7 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
     public void Flush()
     {
         _records.AddRange(_appended);
-        if (_appended.Exists(static one => one.Subject is StateSnapshot))
+        if (_appended.Exists(static record => record.Subject is StateSnapshot))
             DropCovered();
         _appended.Clear();
     }
@@ -85,14 +85,16 @@ internal sealed class SimulatedDisk(VirtualTime? time = null, TimeSpan writing =
     /// </summary>
     private void DropCovered()
     {
-        var covered = _records.Where(static one => one.Subject is StateSnapshot).Max(static one => one.Sequence);
-        _records.RemoveAll(one =>
-            one.Kind switch
+        var covered = _records
+            .Where(static record => record.Subject is StateSnapshot)
+            .Max(static record => record.Sequence);
+        _records.RemoveAll(record =>
+            record.Kind switch
             {
                 JournalRecordKind.StateFetched or JournalRecordKind.StableState or JournalRecordKind.Certificate =>
-                    one.Sequence < covered,
+                    record.Sequence < covered,
                 JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered or JournalRecordKind.ViewsGivenUp => false,
-                _ => one.Sequence <= covered,
+                _ => record.Sequence <= covered,
             }
         );
     }

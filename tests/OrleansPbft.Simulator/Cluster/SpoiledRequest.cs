@@ -54,7 +54,7 @@ internal static class SpoiledRequest
     /// Returns true if the replica must treat the request as authentic. The request must have no tag, or the dummy MACs
     /// that <see cref="Of"/> adds.
     /// </summary>
-    public static bool Convinces(ReadOnlySpan<byte> envelope, ReplicaId replica) =>
+    public static bool IsAuthenticFor(ReadOnlySpan<byte> envelope, ReplicaId replica) =>
         !HasMacs(envelope) || envelope[MacAt(SignedPart.BytesOf(envelope), replica.Index)] == 0;
 
     private static int MacAt(int tag, int replica) => tag + 1 + TagFixedBytes + (replica * EnvelopeEncoding.MacBytes);

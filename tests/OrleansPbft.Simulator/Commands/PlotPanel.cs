@@ -25,32 +25,32 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
     public void Write(StringBuilder svg, int x, int y)
     {
         var ns = Series
-            .SelectMany(static one => one.Points)
+            .SelectMany(static series => series.Points)
             .Select(static point => point.N)
             .Distinct()
             .Order()
             .ToArray();
         var margin = Math.Max(1, (ns.Last() - ns.First()) / 20.0);
-        var across = new PlotScale(ns.First() - margin, ns.Last() + margin, false);
-        var upright = PlotScale.For(
+        var xScale = new PlotScale(ns.First() - margin, ns.Last() + margin, false);
+        var yScale = PlotScale.For(
             Series
-                .SelectMany(static one => one.Points)
+                .SelectMany(static series => series.Points)
                 .SelectMany(static point => (double[])[point.Measured, point.Formula]),
             IsLogarithmic
         );
         Line(svg, $"<g transform=\"translate({x} {y})\">");
         Line(svg, $"  <text class=\"title\" x=\"{Left:0.#}\" y=\"22\">{Title}</text>");
-        WriteAxes(svg, ns, across, upright);
-        foreach (var one in Series)
-            WriteSeries(svg, one, across, upright);
+        WriteAxes(svg, ns, xScale, yScale);
+        foreach (var series in Series)
+            WriteSeries(svg, series, xScale, yScale);
         Line(svg, $"</g>");
     }
 
-    private void WriteAxes(StringBuilder svg, int[] ns, PlotScale across, PlotScale upright)
+    private void WriteAxes(StringBuilder svg, int[] ns, PlotScale xScale, PlotScale yScale)
     {
-        foreach (var tick in upright.Ticks())
+        foreach (var tick in yScale.Ticks())
         {
-            var height = UprightOf(upright, tick);
+            var height = YOf(yScale, tick);
             Line(svg, $"  <path class=\"grid\" d=\"M{Left:0.#} {height:0.#}H{Right:0.#}\"/>");
             Line(
                 svg,
@@ -61,7 +61,7 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         var every = (ns.Length + 11) / 12; // more than 12 labels would overlap
         for (var i = 0; i < ns.Length; i += every)
         {
-            var place = AcrossOf(across, ns[i]);
+            var place = XOf(xScale, ns[i]);
             Line(svg, $"  <path class=\"axis\" d=\"M{place:0.#} {Bottom:0.#}v5\"/>");
             Line(
                 svg,
@@ -81,14 +81,14 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         );
     }
 
-    private static void WriteSeries(StringBuilder svg, PlotSeries series, PlotScale across, PlotScale upright)
+    private static void WriteSeries(StringBuilder svg, PlotSeries series, PlotScale xScale, PlotScale yScale)
     {
         var path = new StringBuilder();
         foreach (var (n, _, formula) in series.Points)
         {
             path.Append(
                 CultureInfo.InvariantCulture,
-                $"{(path.Length == 0 ? "M" : "L")}{AcrossOf(across, n):0.#} {UprightOf(upright, formula):0.#}"
+                $"{(path.Length == 0 ? "M" : "L")}{XOf(xScale, n):0.#} {YOf(yScale, formula):0.#}"
             );
         }
 
@@ -98,7 +98,7 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         var size = Math.Max(2.5, 4.5 - (series.Colour * 0.6));
         foreach (var (n, measured, _) in series.Points)
         {
-            var (x, y) = (AcrossOf(across, n), UprightOf(upright, measured));
+            var (x, y) = (XOf(xScale, n), YOf(yScale, measured));
             var side = 2 * size;
             if (series.IsDashed)
                 Line(
@@ -110,9 +110,9 @@ internal sealed record PlotPanel(string Title, string Unit, bool IsLogarithmic, 
         }
     }
 
-    private static double AcrossOf(PlotScale scale, double n) => Left + (scale.PlaceOf(n) * (Right - Left));
+    private static double XOf(PlotScale scale, double n) => Left + (scale.PlaceOf(n) * (Right - Left));
 
-    private static double UprightOf(PlotScale scale, double value) => Bottom - (scale.PlaceOf(value) * (Bottom - Top));
+    private static double YOf(PlotScale scale, double value) => Bottom - (scale.PlaceOf(value) * (Bottom - Top));
 
     private static void Line(StringBuilder svg, FormattableString line) =>
         svg.Append(line.ToString(CultureInfo.InvariantCulture)).Append('\n');

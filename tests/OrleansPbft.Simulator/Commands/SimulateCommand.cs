@@ -103,7 +103,7 @@ internal static class SimulateCommand
                 parse.GetValue(plan),
                 wanted is not null ? parse.GetValue(seeds) : null,
             };
-            if (chosen.Count(static one => one is not null) > 1)
+            if (chosen.Count(static option => option is not null) > 1)
                 throw new UsageException("Give one of --seed, --seeds, --new and --plan.");
             var isOne = parse.GetValue(plan) is not null || parse.GetValue(seed) is not null;
             var wantsTrace = parse.GetValue(trace) || parse.GetValue(filter) is { Length: > 0 };
@@ -132,11 +132,11 @@ internal static class SimulateCommand
                 return Task.Run(() => SimulateRun.Sweep(options, io, cancelled), CancellationToken.None);
 
             // A trace goes to standard output. If the answer there is JSON, the trace goes to standard error.
-            var one = parse.GetValue(plan) is { } text
+            var chosenPlan = parse.GetValue(plan) is { } text
                 ? SimulationPlan.Parse(text)
                 : SimulationPlan.Draw(first, changes);
             var traceTo = parse.GetValue(io.Json) ? io.Errors : io.Output;
-            return Task.Run(() => SimulateRun.One(one, options, traceTo), CancellationToken.None);
+            return Task.Run(() => SimulateRun.One(chosenPlan, options, traceTo), CancellationToken.None);
         });
         return command;
     }

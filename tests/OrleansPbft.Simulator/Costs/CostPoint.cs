@@ -31,11 +31,13 @@ internal sealed record CostPoint
 
     /// <summary>The measured cost of the protocol's normal case: requests, the three phases and replies.</summary>
     public KindCost NormalCase =>
-        KindCost.Sum(Measured.Where(one => IsOfNormalCase(one.Key)).Select(static one => one.Value));
+        KindCost.Sum(Measured.Where(cost => IsOfNormalCase(cost.Key)).Select(static cost => cost.Value));
 
     /// <summary>The cost of the normal case that the formula predicts.</summary>
     public KindCost NormalCaseFormula =>
-        KindCost.Sum(Formula.Where(static one => one.Key != MessageKind.Checkpoint).Select(static one => one.Value));
+        KindCost.Sum(
+            Formula.Where(static cost => cost.Key != MessageKind.Checkpoint).Select(static cost => cost.Value)
+        );
 
     /// <summary>The measured cost of the one checkpoint.</summary>
     public KindCost Checkpoint => Measured.GetValueOrDefault(MessageKind.Checkpoint);
@@ -46,7 +48,7 @@ internal sealed record CostPoint
     /// </summary>
     public IReadOnlyDictionary<MessageKind, KindCost> Others =>
         new SortedDictionary<MessageKind, KindCost>(
-            Measured.Where(one => !Formula.ContainsKey(one.Key)).ToDictionary()
+            Measured.Where(cost => !Formula.ContainsKey(cost.Key)).ToDictionary()
         );
 
     /// <summary>The kinds for which measurement and formula differ, as sentences. Empty if they agree.</summary>
@@ -58,8 +60,10 @@ internal sealed record CostPoint
                 .Select(kind =>
                     (Kind: kind, Measured: Measured.GetValueOrDefault(kind), Formula: Formula.GetValueOrDefault(kind))
                 )
-                .Where(static one => one.Measured != one.Formula)
-                .Select(static one => $"{one.Kind}: {Describe(one.Measured)}; by the formula {Describe(one.Formula)}"),
+                .Where(static pair => pair.Measured != pair.Formula)
+                .Select(static pair =>
+                    $"{pair.Kind}: {Describe(pair.Measured)}; by the formula {Describe(pair.Formula)}"
+                ),
         ];
 
     private bool IsOfNormalCase(MessageKind kind) => kind != MessageKind.Checkpoint && Formula.ContainsKey(kind);

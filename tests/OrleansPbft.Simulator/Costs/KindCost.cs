@@ -13,7 +13,7 @@ internal readonly record struct KindCost(long Messages, long Bytes, long Signatu
     public static KindCost operator +(KindCost left, KindCost right) => Add(left, right);
 
     /// <summary>Multiplies each count of a cost.</summary>
-    public static KindCost operator *(KindCost one, long times) => Multiply(one, times);
+    public static KindCost operator *(KindCost cost, long times) => Multiply(cost, times);
 
     /// <summary>The sum of two costs.</summary>
     public static KindCost Add(KindCost left, KindCost right) =>
@@ -25,13 +25,13 @@ internal readonly record struct KindCost(long Messages, long Bytes, long Signatu
         );
 
     /// <summary>Multiplies each count of a cost.</summary>
-    public static KindCost Multiply(KindCost one, long times) =>
-        new(one.Messages * times, one.Bytes * times, one.Signatures * times, one.Macs * times);
+    public static KindCost Multiply(KindCost cost, long times) =>
+        new(cost.Messages * times, cost.Bytes * times, cost.Signatures * times, cost.Macs * times);
 
     /// <summary>The sum of all costs.</summary>
     public static KindCost Sum(IEnumerable<KindCost> all)
     {
         ArgumentNullException.ThrowIfNull(all);
-        return all.Aggregate(default(KindCost), static (sum, one) => sum + one);
+        return all.Aggregate(default(KindCost), static (sum, cost) => sum + cost);
     }
 }

@@ -25,16 +25,16 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     /// <summary>The replica that has got furthest in the current epoch; null if none works, or the epoch has ended.</summary>
     public ReplicaProbe? Furthest =>
         Members
-            .Select(static one => one.Replica)
-            .Where(one => one?.Epoch == Current.Epoch && one.Machine.Condition == ReplicaCondition.Normal)
-            .MaxBy(static one => one!.Machine.LastExecuted)
+            .Select(static member => member.Replica)
+            .Where(replica => replica?.Epoch == Current.Epoch && replica.Machine.Condition == ReplicaCondition.Normal)
+            .MaxBy(static replica => replica!.Machine.LastExecuted)
             is { Machine.HasEnded: false } furthest
             ? furthest
             : null;
 
     private ClusterConfiguration Current => run.Checker.History.Current;
 
-    private SimulatedSilo[] Members => [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
+    private SimulatedSilo[] Members => [.. Current.Members.Select(member => run.MemberNamed(member.Name))];
 
     public void Poll()
     {
@@ -45,7 +45,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
         else if (_replaced is var (member, key))
             Renew(member, key);
         else
-            Pursue();
+            AdvanceProposal();
     }
 
     /// <summary>
@@ -60,7 +60,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         (_wanted, _replaced, _restored, _confirmations) = (null, null, null, 0);
         if (run.Plan.Changes.Skip(_begun + 1).Take(2).Contains(EpochChange.RestoreOldCopy))
-            Array.ForEach(Members, static one => one.KeepCopy());
+            Array.ForEach(Members, static member => member.KeepCopy());
         switch (change)
         {
             case EpochChange.RaiseOption:
@@ -113,7 +113,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
             run.Report.Count(EpochWitness.MembersAdded);
         }
 
-        settings[Setting.Members] = string.Join(',', members.Select(static one => one.Name));
+        settings[Setting.Members] = string.Join(',', members.Select(static member => member.Name));
         Want(settings, proofs);
     }
 
@@ -121,19 +121,19 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         // Only a member that runs in the current epoch may lose its journal, and only while no other member is
         // recovering.
-        var candidates = Array.FindAll(Members, one =>
-            one.Renewals < RenewVotingKey.MaxPerDay
-            && one.Replica?.Epoch == Current.Epoch
-            && !one.IsCutOff
-            && (change == EpochChange.RenewKey || run.Faulty.MayLoseJournal(one))
+        var candidates = Array.FindAll(Members, silo =>
+            silo.Renewals < RenewVotingKey.MaxPerDay
+            && silo.Replica?.Epoch == Current.Epoch
+            && !silo.IsCutOff
+            && (change == EpochChange.RenewKey || run.Faulty.MayLoseJournal(silo))
         );
-        if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static one => one.IsRecovering)))
+        if (candidates.Length == 0 || (change != EpochChange.RenewKey && Members.Any(static silo => silo.IsRecovering)))
             return false;
         var member = run.Random.Pick(candidates);
         if (change == EpochChange.RestoreOldCopy)
         {
             // Prefer a member that has renewed its voting key, because its old copy may contain a retired key.
-            _restored = Array.Find(candidates, one => one.Renewals > 0 && run.Random.Chance(700)) ?? member;
+            _restored = Array.Find(candidates, silo => silo.Renewals > 0 && run.Random.Chance(700)) ?? member;
             _restored.RestoreCopy();
             _hasTakenEffect = () => !_restored.IsRecovering;
             return true;
@@ -152,7 +152,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     /// </summary>
     private void DeclareLost(SimulatedSilo member)
     {
-        run.Report.Count(Slip.OldDirectoryWithRetiredKey);
+        run.Report.Count(OperatorMistake.OldDirectoryWithRetiredKey);
         member.Lose(keepsKey: false);
         _restored = null;
         AwaitNewKey(member);
@@ -170,7 +170,8 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     {
         var changes = new ConfigurationChanges(settings);
         _wanted = (run.Random.Pick(Members).Name, changes, proofs);
-        _hasTakenEffect = () => changes.Values.All(one => Current.Settings.GetValueOrDefault(one.Key) == one.Value);
+        _hasTakenEffect = () =>
+            changes.Values.All(change => Current.Settings.GetValueOrDefault(change.Key) == change.Value);
     }
 
     private void Renew(SimulatedSilo member, PublicKey replaced)
@@ -180,7 +181,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
     }
 
     /// <summary>Sends the next command for the proposal.</summary>
-    private void Pursue()
+    private void AdvanceProposal()
     {
         var current = Current;
         if (_wanted is not var (proposer, changes, proofs) || client.IsBusy || Furthest is not { } furthest)
@@ -197,7 +198,7 @@ internal sealed class Administrators(EpochRun run, EpochClient client)
 
         if (open.Round is not null || open.Changes.Digest != changes.Digest)
             return;
-        var approver = run.Random.Pick(Array.FindAll(Members, one => !open.Approvals.Contains(one.Name)));
+        var approver = run.Random.Pick(Array.FindAll(Members, member => !open.Approvals.Contains(member.Name)));
         client.Submit(
             Respond.Of(current, approver.Name, open, ProposalResponse.Approve, approver.Admin),
             endsEpoch: false

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Simulator.Epochs;
 
 /// <summary>An honest mistake of an operator, or a mishap right after one of its steps.</summary>
-internal enum Slip
+internal enum OperatorMistake
 {
     /// <summary>A command is sent again in its epoch, out of order.</summary>
     Repeated,
@@ -62,7 +62,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
         _sent.Add((Current.Epoch, command));
         if (!run.Random.Chance(run.Plan.CrashOfAllPerMille))
             return;
-        run.Report.Count(Slip.CrashOfAll);
+        run.Report.Count(OperatorMistake.CrashOfAll);
         run.Time.After(TimeSpan.Zero, run.CrashAll);
     }
 
@@ -77,28 +77,31 @@ internal sealed class CarelessAdministrator(EpochRun run)
                 (Sign(other, seen, ProposalResponse.Approve), run.Time.Now.Plus(Patience * run.Random.Between(0, 3)))
             );
         if (!run.IsHealed && _heldBack.TryPeek(out var held) && held.Due <= run.Time.Now)
-            Send(Slip.Late, _heldBack.Dequeue().Approval);
+            Send(OperatorMistake.Late, _heldBack.Dequeue().Approval);
         else if (_mistake is var (proposer, changes, until) && (run.IsHealed || run.Random.Chance(700)))
-            Pursue(furthest.Configuration.RecordOf(proposer), changes, until);
+            AdvanceProposal(furthest.Configuration.RecordOf(proposer), changes, until);
         else if (run.IsHealed)
             return;
         else if (_mistake is null && record.Open is null && run.Random.Chance(500))
             ProposeMistake(record);
         else if (record.Open is { } open && run.Random.Chance(100))
-            Send(Slip.Withdrawn, Sign(member, open, ProposalResponse.Withdraw));
+            Send(OperatorMistake.Withdrawn, Sign(member, open, ProposalResponse.Withdraw));
         else if (record.Open is null && run.Administrators.Wanted is { } wanted && run.Random.Chance(300))
-            Send(Slip.Early, Sign(other, new(record.NextProposal, wanted, [], [], null), ProposalResponse.Approve));
+            Send(
+                OperatorMistake.Early,
+                Sign(other, new(record.NextProposal, wanted, [], [], null), ProposalResponse.Approve)
+            );
         else if (_sent.Count > 0 && _sent[run.Random.Between(0, _sent.Count - 1)] is var (epoch, command))
-            Send(epoch < Current.Epoch ? Slip.RepeatedLate : Slip.Repeated, command);
+            Send(epoch < Current.Epoch ? OperatorMistake.RepeatedLate : OperatorMistake.Repeated, command);
     }
 
-    private void Send(Slip slip, ConfigurationCommand command)
+    private void Send(OperatorMistake mistake, ConfigurationCommand command)
     {
-        run.Report.Count(slip);
+        run.Report.Count(mistake);
         _client.Submit(command, endsEpoch: false);
     }
 
-    private Respond Sign(string member, Proposal proposal, ProposalResponse response) =>
+    private Respond Sign(string member, ConfigurationProposal proposal, ProposalResponse response) =>
         Respond.Of(Current, member, proposal, response, run.MemberNamed(member).Admin);
 
     private void ProposeMistake(MemberRecord record)
@@ -112,7 +115,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
             {
                 if (result.Status == ExecutionStatus.Done)
                     return;
-                run.Report.Count(Slip.ValueRefused);
+                run.Report.Count(OperatorMistake.ValueRefused);
                 _mistake = null;
             }
         );
@@ -122,25 +125,25 @@ internal sealed class CarelessAdministrator(EpochRun run)
     /// Collects a quorum of approvals for the mistaken proposal, and withdraws the proposal if the silos do not become
     /// ready in time.
     /// </summary>
-    private void Pursue(MemberRecord record, ConfigurationChanges changes, Instant until)
+    private void AdvanceProposal(MemberRecord record, ConfigurationChanges changes, Instant until)
     {
         if (record.Open is not { } open || open.Changes.Digest != changes.Digest || Current.Find(record.Name) is null)
         {
             if (run.Time.Now < until && Current.FindRedundant(changes) is null)
                 return; // the replica that supplied the record may be behind
             if (Current.FindRedundant(changes) is not null)
-                run.Report.Count(Slip.ValueTaken);
+                run.Report.Count(OperatorMistake.ValueTaken);
             _mistake = null;
         }
         else if (open.Round is null)
         {
-            var approver = Current.Members.First(one => !open.Approvals.Contains(one.Name)).Name;
+            var approver = Current.Members.First(member => !open.Approvals.Contains(member.Name)).Name;
             _client.Submit(Sign(approver, open, ProposalResponse.Approve), endsEpoch: false);
             _mistake = (record.Name, changes, run.Time.Now.Plus(Patience));
         }
         else if (run.Time.Now >= until)
         {
-            Send(Slip.Withdrawn, Sign(record.Name, open, ProposalResponse.Withdraw));
+            Send(OperatorMistake.Withdrawn, Sign(record.Name, open, ProposalResponse.Withdraw));
         }
     }
 

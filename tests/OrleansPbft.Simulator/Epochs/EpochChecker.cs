@@ -47,7 +47,7 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
     public void Certified(string member, ClusterFile file)
     {
         var ended = History.Current.Epoch;
-        Believes(member, file.UpTo(ended));
+        RequireTrueHistory(member, file.UpTo(ended));
         Require(file.Current.Epoch == ended + 1, $"One successor: {member} knows epochs that nobody has run.");
         History = file;
         report.Count(EpochWitness.EpochsEnded);
@@ -57,16 +57,16 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
         );
     }
 
-    public void Believes(string who, ClusterFile file)
+    public void RequireTrueHistory(string who, ClusterFile file)
     {
-        Believes(who, file.Current);
+        RequireTrueHistory(who, file.Current);
         Require(
             file.Start == History.UpTo(file.Current.Epoch).Start,
             $"One successor: {who} starts epoch {file.Current.Epoch} from another state."
         );
     }
 
-    public void Believes(string who, ClusterConfiguration configuration) =>
+    public void RequireTrueHistory(string who, ClusterConfiguration configuration) =>
         Require(
             History.Configurations.ElementAtOrDefault((int)configuration.Epoch)?.Digest == configuration.Digest,
             $"One successor: {who} has a configuration of epoch {configuration.Epoch} that was not agreed."
@@ -89,7 +89,7 @@ internal sealed class EpochChecker(ClusterFile founding, VirtualTime time, Epoch
     /// <summary>Checks that the state which a replica begins to fetch can exist.</summary>
     public void Fetches(string member, SequenceNumber sequence) =>
         Require(
-            _batches.Keys.Any(one => one.RoundUp(Interval) >= sequence),
+            _batches.Keys.Any(executed => executed.RoundUp(Interval) >= sequence),
             $"Agreement: {member} wants the state at {sequence}, which nobody has executed."
         );
 

@@ -123,7 +123,7 @@ internal sealed class EpochClient : IEnvelopeSink
         Begin(
             [
                 Address(nameof(Counter), Counter.Add(amount)),
-                .. others.Select(one => Address(one.Service, one.Operation)),
+                .. others.Select(call => Address(call.Service, call.Operation)),
             ],
             result => _run.Checker.Acknowledged(Configuration.Epoch, amount, ValueOf(result))
         );
@@ -156,7 +156,7 @@ internal sealed class EpochClient : IEnvelopeSink
         _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), done);
         if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
             _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
-        Advance(ReadStep.Resend);
+        Advance(ReadAction.Resend);
     }
 
     void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
@@ -182,7 +182,7 @@ internal sealed class EpochClient : IEnvelopeSink
     private void OnEpoch(EpochRoute route)
     {
         var (before, cluster) = (_route, route.Cluster);
-        _run.Checker.Believes(_name, cluster.Configuration!);
+        _run.Checker.RequireTrueHistory(_name, cluster.Configuration!);
         _route = route;
         _sessions?.Dispose();
         _sessions = UsesMacs
@@ -198,7 +198,7 @@ internal sealed class EpochClient : IEnvelopeSink
         _session.OnEpoch(Now, cluster.Cluster, _effects);
         Perform();
         if (_read is not null)
-            Advance(ReadStep.Order);
+            Advance(ReadAction.Order);
     }
 
     private void Begin(ReadOnlyMemory<byte>[] operations, Action<OperationResult> done) =>
@@ -274,10 +274,10 @@ internal sealed class EpochClient : IEnvelopeSink
         });
     }
 
-    private void Advance(ReadStep step)
+    private void Advance(ReadAction step)
     {
         var (message, machine, done) = _read!.Value;
-        if (step is ReadStep.Accept or ReadStep.Order)
+        if (step is ReadAction.Accept or ReadAction.Order)
         {
             _read = null;
             if (machine.Accepted is { } accepted)
@@ -293,7 +293,7 @@ internal sealed class EpochClient : IEnvelopeSink
             return;
         }
 
-        if (step == ReadStep.Resend)
+        if (step == ReadAction.Resend)
         {
             _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, traceParent: null);
             _run.Thief?.Answer(Configuration, message);

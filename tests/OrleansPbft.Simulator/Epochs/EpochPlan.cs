@@ -87,7 +87,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     public int? CheckpointInterval { get; init; }
 
     /// <summary>True if there is a <see cref="CarelessAdministrator"/>.</summary>
-    public bool HasSlips { get; init; }
+    public bool HasOperatorMistakes { get; init; }
 
     /// <summary>
     /// True if the cluster also runs replicated grains, whose calls need endorsements.
@@ -100,7 +100,7 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
 
     /// <summary>
     /// The probability, in thousandths, that all members crash after an accepted command. Applies only with
-    /// <see cref="HasSlips"/>.
+    /// <see cref="HasOperatorMistakes"/>.
     /// </summary>
     public int CrashOfAllPerMille { get; init; }
 
@@ -150,14 +150,14 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// Draws a plan with operator mistakes. The member that is restored from an old copy counts as faulty, so the plan
     /// has no Byzantine members and no stolen keys.
     /// </summary>
-    public static EpochPlan DrawSlips(ulong seed)
+    public static EpochPlan DrawOperatorMistakes(ulong seed)
     {
         var (plan, random) = (Draw(seed), new Prng(seed + 1));
         var at = random.Between(1, plan.Changes.Count);
         return plan with
         {
             Changes = [.. plan.Changes.Take(at), EpochChange.RestoreOldCopy, .. plan.Changes.Skip(at)],
-            HasSlips = true,
+            HasOperatorMistakes = true,
             CrashOfAllPerMille = random.Pick(0, 100, 1000),
             HasThief = false,
             Byzantine = [],
@@ -191,5 +191,5 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
         $"seed {Seed}: {Founders} founders; {string.Join(", ", Changes)}; {Network}{(HasThief ? "; stolen keys" : "")}{(HasLedger ? "; a ledger" : "")}"
         + (Byzantine.Count > 0 ? "; Byzantine members" : "")
         + (HasGrains ? $"; grains, with terms of {PrimaryTerm.TotalMilliseconds} ms" : "")
-        + (HasSlips ? $"; slips, with {CrashOfAllPerMille}‰ crashes of all" : "");
+        + (HasOperatorMistakes ? $"; operator mistakes, with {CrashOfAllPerMille}‰ crashes of all" : "");
 }

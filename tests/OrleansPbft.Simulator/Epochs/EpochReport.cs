@@ -103,16 +103,18 @@ internal sealed class EpochReport
     /// <summary>A hash of all deliveries, and of the grains' transactions. Equal runs have equal hashes.</summary>
     public ulong TraceHash { get; set; }
 
-    public IReadOnlyList<EpochWitness> Missing => [.. Enum.GetValues<EpochWitness>().Where(one => this[one] == 0)];
+    public IReadOnlyList<EpochWitness> Missing =>
+        [.. Enum.GetValues<EpochWitness>().Where(witness => this[witness] == 0)];
 
     public long this[EpochWitness witness] => _counts[(int)witness];
 
     public void Count(EpochWitness witness, long times = 1) => _counts[(int)witness] += times;
 
     /// <summary>How often operators have made each mistake.</summary>
-    public SortedDictionary<Slip, long> Slips { get; } = [];
+    public SortedDictionary<OperatorMistake, long> Mistakes { get; } = [];
 
-    public void Count(Slip slip, long times = 1) => Slips[slip] = Slips.GetValueOrDefault(slip) + times;
+    public void Count(OperatorMistake mistake, long times = 1) =>
+        Mistakes[mistake] = Mistakes.GetValueOrDefault(mistake) + times;
 
     /// <summary>How often each case of endorsed calls has occurred. Cases that have not occurred are absent.</summary>
     public SortedDictionary<EndorsementWitness, long> Endorsements { get; } = [];
@@ -130,8 +132,8 @@ internal sealed class EpochReport
     {
         foreach (var (witness, times) in run.Grains)
             Count(witness, times);
-        foreach (var (slip, times) in run.Slips)
-            Count(slip, times);
+        foreach (var (mistake, times) in run.Mistakes)
+            Count(mistake, times);
         foreach (var (witness, times) in run.Endorsements)
             Count(witness, times);
         foreach (var witness in Enum.GetValues<EpochWitness>())
@@ -141,7 +143,7 @@ internal sealed class EpochReport
 
     public override string ToString() =>
         $"trace {TraceHash:x16}\n"
-        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(one => $"  {one, -27} {this[one], 8}"))
+        + string.Join('\n', Enum.GetValues<EpochWitness>().Select(witness => $"  {witness, -27} {this[witness], 8}"))
         + Format(Endorsements)
         + Format(Grains);
 

@@ -57,7 +57,7 @@ internal sealed class EpochRun : Observer, IDisposable
             _writers.Add(new(this, $"writer {i}") { UsesMacs = i > 0 });
         (_reader, _admin) = (new(this, "the reader") { UsesMacs = true }, new(this, "the administrators"));
         (Administrators, Faulty) = (new(this, _admin), new(this, censored: _writers[1].Id));
-        Careless = plan.HasSlips ? new(this) : null;
+        Careless = plan.HasOperatorMistakes ? new(this) : null;
         Grains = plan.HasGrains ? new(this) : null;
     }
 
@@ -155,12 +155,12 @@ internal sealed class EpochRun : Observer, IDisposable
         return _members[^1];
     }
 
-    public SimulatedSilo MemberNamed(string name) => _members.Find(one => one.Name == name)!;
+    public SimulatedSilo MemberNamed(string name) => _members.Find(member => member.Name == name)!;
 
     public SimulatedSilo MemberOf(ClusterConfiguration epoch, ReplicaId replica) =>
         MemberNamed(epoch.Members[replica.Index].Name);
 
-    public SimulatedSilo? MemberAt(int address) => _members.Find(one => one.Address == address);
+    public SimulatedSilo? MemberAt(int address) => _members.Find(member => member.Address == address);
 
     public int AddressOf(ClientId client) => _clients[client];
 
@@ -195,7 +195,7 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         if (Thief is { } thief && (isOnlyThief || Random.Chance(200)))
             yield return from => thief.ForgePage(from, mayBeginTrue: !isOnlyThief);
-        foreach (var member in known.Members.Select(one => MemberNamed(one.Name)))
+        foreach (var member in known.Members.Select(listed => MemberNamed(listed.Name)))
         {
             if (!isOnlyThief && member is { IsCutOff: false, Entered: { } file })
                 yield return file.PageFrom;
@@ -217,7 +217,7 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         if (file.Current.Epoch <= Epoch)
         {
-            Checker.Believes(member.Name, file);
+            Checker.RequireTrueHistory(member.Name, file);
             return;
         }
 
@@ -231,7 +231,7 @@ internal sealed class EpochRun : Observer, IDisposable
         var without = member.Entered!.Configurations.Reverse().TakeWhile(epoch => epoch.Find(member.Name) is null);
         Checker.Require(
             without.Any(epoch =>
-                epoch.Members.Count(one => MemberNamed(one.Name).WorkedIn >= epoch.Epoch)
+                epoch.Members.Count(listed => MemberNamed(listed.Name).WorkedIn >= epoch.Epoch)
                 >= epoch.Membership.Cluster.Quorum
             ),
             $"Handover: {member.Name} is called safe to stop, but no quorum has worked without it."
@@ -243,13 +243,13 @@ internal sealed class EpochRun : Observer, IDisposable
     /// <summary>Starts the faults of the boundary, if this is the last batch of an epoch.</summary>
     public void OnProposed(SimulatedSilo primary, long epoch, Batch batch)
     {
-        if (epoch <= Ending || IsHealed || !batch.Requests.Any(one => LastRequests.Contains(one.Id)))
+        if (epoch <= Ending || IsHealed || !batch.Requests.Any(request => LastRequests.Contains(request.Id)))
             return;
         Ending = epoch;
         var fault = Plan.Faults[Random.Between(0, Plan.Faults.Count - 1)];
         var delay = Random.Chance(300) ? TimeSpan.Zero : Random.Between(TimeSpan.Zero, 3 * Plan.Network.MaxDelay);
         var isCut = fault is BoundaryFault.CutOffPrimary or BoundaryFault.CutOffBackup or BoundaryFault.LoseProposal;
-        if (isCut && _members.Exists(static one => one.IsCutOff))
+        if (isCut && _members.Exists(static member => member.IsCutOff))
             return; // with a second member cut off, the rest might lack a quorum
         if (fault == BoundaryFault.LoseProposal)
             CutOff(primary, until: epoch + 2);
@@ -258,7 +258,7 @@ internal sealed class EpochRun : Observer, IDisposable
 
         void Strike()
         {
-            var backups = Checker.History.Current.Members.Where(one => one.Name != primary.Name).ToArray();
+            var backups = Checker.History.Current.Members.Where(member => member.Name != primary.Name).ToArray();
             switch (fault)
             {
                 case BoundaryFault.CrashPrimary:
@@ -277,7 +277,7 @@ internal sealed class EpochRun : Observer, IDisposable
         }
     }
 
-    public void CrashAll() => _members.ForEach(static one => one.Crash());
+    public void CrashAll() => _members.ForEach(static member => member.Crash());
 
     /// <summary>Runs events until a condition holds. Returns false if that takes too long.</summary>
     public bool RunUntil(Func<bool> isDone, TimeSpan? limit = null)
@@ -324,8 +324,8 @@ internal sealed class EpochRun : Observer, IDisposable
             clients: [],
             ClusterConfiguration.BuiltInProgram
         );
-        return _members.Aggregate(ClusterFile.Of(founding), (file, one) =>
-            file.WithSignature(one.Name, SigningInput.Founding(founding).Sign(one.Admin))
+        return _members.Aggregate(ClusterFile.Of(founding), (file, member) =>
+            file.WithSignature(member.Name, SigningInput.Founding(founding).Sign(member.Admin))
         );
     }
 
@@ -361,14 +361,14 @@ internal sealed class EpochRun : Observer, IDisposable
         _reader.StaysBehind = true;
         RunUntil(() => Administrators.IsDone);
         // The last handover has faults, too. It ends with the deletion of the old journal.
-        RunUntil(() => Checker.History.Current.Members.All(one => MemberNamed(one.Name).Replica?.Epoch == Epoch));
+        RunUntil(() => Checker.History.Current.Members.All(listed => MemberNamed(listed.Name).Replica?.Epoch == Epoch));
         var end = Time.Now.Plus(TimeSpan.FromMilliseconds(300));
         RunUntil(() => Time.Now >= end);
 
         Heal();
         Checker.Require(
             RunUntil(() =>
-                Administrators.IsDone && Careless?.IsDone != false && !Clients.Any(static one => one.IsBusy)
+                Administrators.IsDone && Careless?.IsDone != false && !Clients.Any(static caller => caller.IsBusy)
             ),
             "Liveness: a call or a change does not end."
         );
@@ -376,7 +376,7 @@ internal sealed class EpochRun : Observer, IDisposable
         Grains?.RequireDrained();
         Checker.Require(RunUntil(HasSettled), $"Liveness: not all members reach the value {Checker.Value}.");
         Grains?.RequireFinalState();
-        _members.ForEach(one => Faulty.Set(one, isFaulty: true)); // the last call must succeed despite the faults
+        _members.ForEach(silo => Faulty.Set(silo, isFaulty: true)); // the last call must succeed despite the faults
         RequireProgress();
         Grains?.RequireProgress();
     }
@@ -397,12 +397,12 @@ internal sealed class EpochRun : Observer, IDisposable
     }
 
     private bool HasSettled() =>
-        _members.TrueForAll(one =>
-            Checker.History.Current.Find(one.Name) is null
-                ? one
+        _members.TrueForAll(member =>
+            Checker.History.Current.Find(member.Name) is null
+                ? member
                     is { Standing: MemberStanding.Removed, IsSafeToStop: true }
                         or { Standing: MemberStanding.Joining }
-                : one.Replica is { } replica
+                : member.Replica is { } replica
                     && replica.Epoch == Epoch
                     && replica.Value == Checker.Value
                     && replica.Grains?.IsUpToDate != false
@@ -470,6 +470,6 @@ internal sealed class EpochRun : Observer, IDisposable
     {
         (IsHealed, Thief, _reader.StaysBehind, _writers[0].DeafUpTo) = (true, null, false, -1);
         _links.Heal();
-        _members.ForEach(one => Faulty.Set(one, isFaulty: false));
+        _members.ForEach(member => Faulty.Set(member, isFaulty: false));
     }
 }

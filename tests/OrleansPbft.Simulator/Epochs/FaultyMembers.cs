@@ -24,12 +24,14 @@ internal sealed class FaultyMembers(EpochRun run, ClientId censored)
     public void OnEpoch()
     {
         var before = _byEpoch.LastOrDefault([]);
-        SimulatedSilo[] members = [.. Current.Members.Select(one => run.MemberNamed(one.Name))];
-        var room = Current.Membership.Cluster.MaxFaulty - members.Count(static one => one.IsRecovering);
+        SimulatedSilo[] members = [.. Current.Members.Select(member => run.MemberNamed(member.Name))];
+        var room = Current.Membership.Cluster.MaxFaulty - members.Count(static member => member.IsRecovering);
         var candidates = members
-            .Where(one => run.Thief?.Has(Current.Find(one.Name)!.VotingKey) != false)
-            .Where(static one => !one.IsRecovering && one.Renewals < RenewVotingKey.MaxPerDay) // see MayLoseJournal
-            .OrderByDescending(one => run.Random.Between(0, before.Contains(one) || one == members[0] ? 3000 : 1000));
+            .Where(member => run.Thief?.Has(Current.Find(member.Name)!.VotingKey) != false)
+            .Where(static member => !member.IsRecovering && member.Renewals < RenewVotingKey.MaxPerDay) // see MayLoseJournal
+            .OrderByDescending(member =>
+                run.Random.Between(0, before.Contains(member) || member == members[0] ? 3000 : 1000)
+            );
         _byEpoch.Add([.. candidates.Take(run.Plan.Byzantine.Count == 0 ? 0 : room)]);
     }
 

@@ -28,7 +28,7 @@ internal sealed class KeyThief(EpochRun run)
         {
             // Steal at most one current key, because a later epoch that keeps these keys may have f = 1.
             var fits = !current.Contains(key) || !current.Any(_stolen.Contains);
-            if (fits && History.Configurations.All(one => !KeysOf(one).Contains(key) || HasRoom(one)))
+            if (fits && History.Configurations.All(epoch => !KeysOf(epoch).Contains(key) || HasRoom(epoch)))
                 _stolen.Add(key);
         }
 
@@ -115,7 +115,7 @@ internal sealed class KeyThief(EpochRun run)
     }
 
     private static PublicKey[] KeysOf(ClusterConfiguration epoch) =>
-        [.. epoch.Members.Select(static one => one.VotingKey)];
+        [.. epoch.Members.Select(static member => member.VotingKey)];
 
     private static byte[] ResultsOf(params byte[][] values)
     {
@@ -136,8 +136,8 @@ internal sealed class KeyThief(EpochRun run)
     private IEnumerable<ReplicaSigner> SignersOf(ClusterConfiguration epoch) =>
         KeysOf(epoch)
             .Index()
-            .Where(one => _stolen.Contains(one.Item))
-            .Select(one => new ReplicaSigner(epoch.Membership.Id, new(one.Index), run.Keys[one.Item]));
+            .Where(key => _stolen.Contains(key.Item))
+            .Select(key => new ReplicaSigner(epoch.Membership.Id, new(key.Index), run.Keys[key.Item]));
 
     private void Answer(ReplicaSigner signer, Read read, byte[] results)
     {

@@ -21,7 +21,7 @@ internal sealed class ReceiptPoll
     public ReceiptPoll(EpochRun run, ClusterInfo cluster, ClientSigner signer, long number, long index)
     {
         (_run, _cluster, _index, _answers) = (run, cluster, index, new(index));
-        ReadOnlyMemory<byte>[] operations = [.. _answers.Commands.Select(static one => one.Encode())];
+        ReadOnlyMemory<byte>[] operations = [.. _answers.Commands.Select(static command => command.Encode())];
         Message = signer.SignRead(number, cluster.Address(operations, cluster.IndexOfService(ILedger.ServiceName)));
     }
 
@@ -39,7 +39,8 @@ internal sealed class ReceiptPoll
         _answered = _answered.With(reply.Sender);
         var (member, ledger) = (_cluster.Configuration!.Members[reply.Sender.Index], _run.Ledger!);
         _run.Checker.Require(
-            isOfFaulty || results.All(static one => one.Status is ExecutionStatus.Done or ExecutionStatus.Rejected),
+            isOfFaulty
+                || results.All(static result => result.Status is ExecutionStatus.Done or ExecutionStatus.Rejected),
             $"Ledger: {member.Name} fails on entry {_index}."
         );
         if (results[0].Status == ExecutionStatus.Rejected)

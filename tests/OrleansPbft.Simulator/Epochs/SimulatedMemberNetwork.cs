@@ -16,8 +16,8 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
         silo.Number % 3 == 0 || silo.Replica is not { } own
             ? null
             : Reachable(own.File.Current)
-                .Where(one => one.Epoch == own.Epoch && one != own)
-                .Aggregate(ReplicaSet.Empty, static (all, one) => all.With(one.Id));
+                .Where(replica => replica.Epoch == own.Epoch && replica != own)
+                .Aggregate(ReplicaSet.Empty, static (all, replica) => all.With(replica.Id));
 
     public Task<ClusterFile> FollowAsync(EpochContext known, ReplicaId peer)
     {
@@ -42,7 +42,8 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
         await TravelAsync();
         return
         [
-            .. Reachable(file.Current).Select(static one => one.Host.Monitor.GetStatus() with { Epoch = one.Epoch }),
+            .. Reachable(file.Current)
+                .Select(static replica => replica.Host.Monitor.GetStatus() with { Epoch = replica.Epoch }),
         ];
     }
 
@@ -59,15 +60,15 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
         PbftOperationException.ThrowUnlessDone(result);
     }
 
-    public async Task<Proposal[]> ReadProposalsAsync()
+    public async Task<ConfigurationProposal[]> ReadProposalsAsync()
     {
         await TravelAsync();
         return !silo.IsCutOff && run.Administrators.Furthest is { } furthest
             ?
             [
                 .. furthest
-                    .File.Current.Members.Select(one => furthest.Configuration.RecordOf(one.Name).Open)
-                    .OfType<Proposal>(),
+                    .File.Current.Members.Select(member => furthest.Configuration.RecordOf(member.Name).Open)
+                    .OfType<ConfigurationProposal>(),
             ]
             : [];
     }
@@ -76,9 +77,9 @@ internal sealed class SimulatedMemberNetwork(EpochRun run, SimulatedSilo silo) :
 
     private IEnumerable<ReplicaProbe> Reachable(ClusterConfiguration epoch) =>
         epoch
-            .Members.Select(one => run.MemberNamed(one.Name))
+            .Members.Select(member => run.MemberNamed(member.Name))
             .Where(Reaches)
-            .Select(static one => one.Replica)
+            .Select(static silo => silo.Replica)
             .OfType<ReplicaProbe>();
 
     private Task TravelAsync()

@@ -149,7 +149,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
     {
         if (exception is not null)
             OnFailed(exception);
-        else if (_run.Plan.HasSlips && eventId.Id == NotReady)
+        else if (_run.Plan.HasOperatorMistakes && eventId.Id == NotReady)
             CountNotReady(formatter(state, exception));
         else if (Alarms.Contains(eventId.Id))
             OnFailed(new SimulationFailedException($"Log: {_silo.Name} says: {formatter(state, exception)}"));
@@ -162,7 +162,7 @@ internal sealed class SimulatedProcess : INodeEnvironment, ILogger
             !message.Contains("identity key", StringComparison.Ordinal)
             && !message.Contains("proposed program", StringComparison.Ordinal)
         )
-            _run.Report.Count(Slip.ValueNotReady);
+            _run.Report.Count(OperatorMistake.ValueNotReady);
     }
 
     /// <summary>A node wakes itself as soon as it knows a later epoch, before it writes anything for it.</summary>

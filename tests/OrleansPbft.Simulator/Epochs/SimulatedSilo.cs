@@ -157,7 +157,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         (_disk, File) = _copy!.Value;
         (_entered, IsRecovering, ForgotUpTo, _keyOfNewDirectory) = (-1, true, _run.Checker.History.Current.Epoch, null);
         _run.Faulty.Add(this);
-        _run.Report.Count(Slip.OldDirectory);
+        _run.Report.Count(OperatorMistake.OldDirectory);
     }
 
     /// <summary>Notes that its administrator replaces a voting key that works.</summary>
@@ -265,7 +265,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         Version = _installed;
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             StartWithoutVolume();
-        if (!_run.IsHealed && _run.Plan.HasSlips && _run.Random.Chance(200))
+        if (!_run.IsHealed && _run.Plan.HasOperatorMistakes && _run.Random.Chance(200))
             StartWithVolumeOf(_run.MemberNamed(_run.Random.Pick([.. _run.Checker.History.Current.Members]).Name));
         if (!_run.IsHealed && _run.Random.Chance(_run.Plan.StartCrashPerMille))
             _disk.CrashAt = _disk.Operations + _run.Random.Between(0, StartWrites);
@@ -307,7 +307,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         catch (JournalLostException)
         {
             _run.Report.Count(EpochWitness.StartsWithoutVolume);
-            _run.Report.Count(Slip.MissingDirectory);
+            _run.Report.Count(OperatorMistake.MissingDirectory);
         }
 
         _run.Checker.Require(empty.List().Count == 0, $"Lost disks: {Name} has acted without its operator.");
@@ -330,7 +330,7 @@ internal sealed class SimulatedSilo : IMemberFolder
         }
         catch (JournalException)
         {
-            _run.Report.Count(Slip.OthersDirectory);
+            _run.Report.Count(OperatorMistake.OthersDirectory);
         }
 
         _run.Checker.Require(
@@ -344,7 +344,7 @@ internal sealed class SimulatedSilo : IMemberFolder
 
     private void RequireErased(ClusterFile file)
     {
-        var own = file.Configurations.Select(one => one.Find(Name)?.VotingKey).OfType<PublicKey>();
+        var own = file.Configurations.Select(epoch => epoch.Find(Name)?.VotingKey).OfType<PublicKey>();
         foreach (var retired in own.Distinct().Where(key => key != file.Current.Find(Name)?.VotingKey))
         {
             var pem = Encoding.UTF8.GetBytes(_run.Keys[retired].ToPem());
@@ -360,7 +360,7 @@ internal sealed class SimulatedSilo : IMemberFolder
     {
         var peer = _run.MemberAt(from)?.Name;
         if (peer is null)
-            _retired.FindLast(one => one.IsFor(envelope.Span))?.AnswerRetired(envelope);
+            _retired.FindLast(retired => retired.IsFor(envelope.Span))?.AnswerRetired(envelope);
         Replica?.Receive(peer, envelope);
     }
 }

@@ -42,7 +42,7 @@ internal sealed class GeneralsRun : IDisposable
             wire,
             links,
             orders.Count,
-            new Secretary(this),
+            new ReplyCollector(this),
             _report,
             static _ => new KeyValueStore(),
             static _ => new LoopOptions()
@@ -178,7 +178,7 @@ internal sealed class GeneralsRun : IDisposable
         public Reply?[] Heard { get; } = new Reply?[replicas];
     }
 
-    private sealed class Secretary(GeneralsRun run) : Observer
+    private sealed class ReplyCollector(GeneralsRun run) : Observer
     {
         public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted) =>
             run.OnAccepted(client, request, accepted.Reply);

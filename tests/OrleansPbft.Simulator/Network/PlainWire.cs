@@ -20,8 +20,6 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
 
     public override WireLimits Limits { get; } = new(options);
 
-    public override bool IsSigned => false;
-
     public override ClientId ClientOf(int client) => Client(client).Id;
 
     public override byte[] Sign(in Vote vote)
@@ -258,7 +256,7 @@ internal sealed class PlainWire(ProtocolOptions options) : SimulatedWire
                 return reason;
             if (
                 input is { Kind: InputKind.PrePrepare, PrePrepare: var own }
-                && !own.Batch.Requests.All(request => SpoiledRequest.Convinces(request.Envelope.Span, replica))
+                && !own.Batch.Requests.All(request => SpoiledRequest.IsAuthenticFor(request.Envelope.Span, replica))
             )
             {
                 input = Input.Of(

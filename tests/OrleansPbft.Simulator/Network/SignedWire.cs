@@ -33,8 +33,6 @@ internal class SignedWire : SimulatedWire
 
     public override WireLimits Limits { get; }
 
-    public override bool IsSigned => true;
-
     protected ProtocolOptions Options { get; }
 
     protected Membership Membership { get; }

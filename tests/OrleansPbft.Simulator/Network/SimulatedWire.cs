@@ -11,9 +11,6 @@ internal abstract class SimulatedWire : IEnvelopeVerifier, IDisposable
 
     public abstract WireLimits Limits { get; }
 
-    /// <summary>True if tags are real, so that damage and forgery are noticed.</summary>
-    public abstract bool IsSigned { get; }
-
     public abstract ClientId ClientOf(int client);
 
     public abstract byte[] Sign(in Vote vote);

@@ -196,11 +196,11 @@ internal sealed class SimulatedEngine(IJournalStorage directory, bool isReadOnly
                 _bad = _bad.With([new(head[0], [row])]);
         }
 
-        _spaces = [.. rows.Select(static one => one.Space)];
+        _spaces = [.. rows.Select(static entry => entry.Space)];
         var loaded = MemoryRows.Empty.With(
             rows.GroupBy(
-                static one => one.Space,
-                static (space, all) => new WriteBatch(space, [.. all.Select(static one => one.Row)])
+                static entry => entry.Space,
+                static (space, all) => new WriteBatch(space, [.. all.Select(static entry => entry.Row)])
             )
         );
         return isWhole || isReadOnly ? loaded : WithSalvageMark(loaded, loaded);

@@ -164,7 +164,7 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             RequireUp();
-            return _locks.Add(name) ? new Held(this, name) : null;
+            return _locks.Add(name) ? new HeldLock(this, name) : null;
         }
     }
 
@@ -181,8 +181,8 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             var copies = _names.ToDictionary(
-                static one => one.Key,
-                static one => one.Value.Copy(),
+                static file => file.Key,
+                static file => file.Value.Copy(),
                 StringComparer.Ordinal
             );
             return new(Name, new(), copies, new(copies, StringComparer.Ordinal), []) { MaxBytes = MaxBytes };
@@ -195,8 +195,8 @@ internal sealed class SimulatedStorage : IJournalStorage
         lock (_gate)
         {
             var copies = _durableNames.ToDictionary(
-                static one => one.Key,
-                static one => one.Value.AfterCrash(new(0), CrashOutcome.Lost),
+                static file => file.Key,
+                static file => file.Value.AfterCrash(new(0), CrashOutcome.Lost),
                 StringComparer.Ordinal
             );
             return new(Name, new(), copies, new(copies, StringComparer.Ordinal), []);
@@ -398,7 +398,7 @@ internal sealed class SimulatedStorage : IJournalStorage
         public IDisposable? TryLock(string name) => disk.TryLock(prefix + name);
     }
 
-    private sealed class Held(SimulatedStorage storage, string name) : IDisposable
+    private sealed class HeldLock(SimulatedStorage storage, string name) : IDisposable
     {
         public void Dispose()
         {

@@ -8,97 +8,97 @@ internal sealed class ObserverGroup(params IReadOnlyList<Observer> observers) : 
 {
     public override void OnEffect(SimulatedReplica replica, in Effect effect)
     {
-        foreach (var one in observers)
-            one.OnEffect(replica, effect);
+        foreach (var observer in observers)
+            observer.OnEffect(replica, effect);
     }
 
     public override void OnStateReported(SimulatedReplica replica, in ProtocolEvent what)
     {
-        foreach (var one in observers)
-            one.OnStateReported(replica, what);
+        foreach (var observer in observers)
+            observer.OnStateReported(replica, what);
     }
 
     public override void OnStepped(SimulatedReplica replica, in Input input)
     {
-        foreach (var one in observers)
-            one.OnStepped(replica, input);
+        foreach (var observer in observers)
+            observer.OnStepped(replica, input);
     }
 
     public override void OnRestarted(SimulatedReplica replica, IEnumerable<JournalRecord> records)
     {
-        foreach (var one in observers)
-            one.OnRestarted(replica, records);
+        foreach (var observer in observers)
+            observer.OnRestarted(replica, records);
     }
 
     public override void OnRecovered(SimulatedReplica replica)
     {
-        foreach (var one in observers)
-            one.OnRecovered(replica);
+        foreach (var observer in observers)
+            observer.OnRecovered(replica);
     }
 
     public override void OnApplied(SimulatedReplica replica, in OperationContext context, ReadOnlySpan<byte> operation)
     {
-        foreach (var one in observers)
-            one.OnApplied(replica, context, operation);
+        foreach (var observer in observers)
+            observer.OnApplied(replica, context, operation);
     }
 
     public override void OnSent(int from, ReplicaSet to, in Input message)
     {
-        foreach (var one in observers)
-            one.OnSent(from, to, message);
+        foreach (var observer in observers)
+            observer.OnSent(from, to, message);
     }
 
     public override void OnReceived(int at, int from, in Input message)
     {
-        foreach (var one in observers)
-            one.OnReceived(at, from, message);
+        foreach (var observer in observers)
+            observer.OnReceived(at, from, message);
     }
 
     public override void OnRejected(int at, int from, RejectReason reason)
     {
-        foreach (var one in observers)
-            one.OnRejected(at, from, reason);
+        foreach (var observer in observers)
+            observer.OnRejected(at, from, reason);
     }
 
     public override void OnLost(int from, int to, MessageKind kind)
     {
-        foreach (var one in observers)
-            one.OnLost(from, to, kind);
+        foreach (var observer in observers)
+            observer.OnLost(from, to, kind);
     }
 
     public override void OnReplied(SimulatedReplica replica, Reply reply)
     {
-        foreach (var one in observers)
-            one.OnReplied(replica, reply);
+        foreach (var observer in observers)
+            observer.OnReplied(replica, reply);
     }
 
     public override void OnReadBegun(SimulatedClient client, Read read)
     {
-        foreach (var one in observers)
-            one.OnReadBegun(client, read);
+        foreach (var observer in observers)
+            observer.OnReadBegun(client, read);
     }
 
     public override void OnReadEnded(SimulatedClient client, Read read, AcceptedRead? accepted)
     {
-        foreach (var one in observers)
-            one.OnReadEnded(client, read, accepted);
+        foreach (var observer in observers)
+            observer.OnReadEnded(client, read, accepted);
     }
 
     public override void OnSubmitted(SimulatedClient client, Request request)
     {
-        foreach (var one in observers)
-            one.OnSubmitted(client, request);
+        foreach (var observer in observers)
+            observer.OnSubmitted(client, request);
     }
 
     public override void OnMadeUp(Request request)
     {
-        foreach (var one in observers)
-            one.OnMadeUp(request);
+        foreach (var observer in observers)
+            observer.OnMadeUp(request);
     }
 
     public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted)
     {
-        foreach (var one in observers)
-            one.OnAccepted(client, request, accepted);
+        foreach (var observer in observers)
+            observer.OnAccepted(client, request, accepted);
     }
 }

@@ -23,7 +23,7 @@ internal sealed class TraceObserver(VirtualTime time, int replicas, Action<strin
     /// <summary>True to also trace received messages and HEALTH messages.</summary>
     public bool ShowsArrivals { get; init; }
 
-    public void Know(ClientId client, int number) => _wording.Know(client, number);
+    public void RegisterClient(ClientId client, int number) => _wording.RegisterClient(client, number);
 
     /// <summary>Writes a line of the caller.</summary>
     public void Note(string line)

@@ -8,7 +8,7 @@ internal sealed class Wording
 {
     private readonly Dictionary<ClientId, int> _clients = [];
 
-    public void Know(ClientId client, int number) => _clients[client] = number;
+    public void RegisterClient(ClientId client, int number) => _clients[client] = number;
 
     public string Describe(in Input message) =>
         message.Kind switch
@@ -27,7 +27,7 @@ internal sealed class Wording
             InputKind.Suspect => $"SUSPECT {message.Suspect.View}{(message.Suspect.IsFinal ? " for good" : "")}",
             InputKind.ViewChange => $"VIEW-CHANGE {Describe(message.ViewChange)}",
             InputKind.NewView =>
-                $"NEW-VIEW {message.NewView.View} of {string.Join(',', message.NewView.ViewChanges.Select(static one => one.Sender.Index))}: "
+                $"NEW-VIEW {message.NewView.View} of {string.Join(',', message.NewView.ViewChanges.Select(static viewChange => viewChange.Sender.Index))}: "
                     + $"{Describe(message.NewView.Decision)}",
             InputKind.Draft => $"DRAFT {message.Draft.View} {message.Draft.Sequence} d:{message.Draft.Batch.Digest}",
             InputKind.Endorsement =>
@@ -75,10 +75,13 @@ internal sealed class Wording
 
     private static string Describe(ViewChange left)
     {
-        var prepared = string.Join(' ', left.Prepared.Select(static one => $"{one.Sequence}:{one.Digest}@{one.View}"));
+        var prepared = string.Join(
+            ' ',
+            left.Prepared.Select(static entry => $"{entry.Sequence}:{entry.Digest}@{entry.View}")
+        );
         var prePrepared = string.Join(
             ' ',
-            left.PrePrepared.Select(static one => $"{one.Sequence}:{one.Digest}@{one.View}")
+            left.PrePrepared.Select(static entry => $"{entry.Sequence}:{entry.Digest}@{entry.View}")
         );
         return $"{left.View} h:{left.StableCheckpoint} P[{prepared}] Q[{prePrepared}]";
     }

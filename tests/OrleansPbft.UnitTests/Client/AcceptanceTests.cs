@@ -29,7 +29,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
 
     /// <summary>One replica counts once, however many replies it sends.</summary>
     [Fact]
-    public async Task A_Byzantine_replica_that_repeats_itself_convinces_nobody()
+    public async Task Repeated_replies_of_a_Byzantine_replica_count_once()
     {
         var (task, sent) = await _test.SubmitNextAsync();
 
@@ -77,7 +77,7 @@ public sealed class AcceptanceTests : IAsyncDisposable
     /// Of 3f + 1 replies, f + 1 are needed. The rest, and replies to unknown requests, are not verified.
     /// </summary>
     [Fact]
-    public async Task Only_replies_that_are_waited_for_are_verified()
+    public async Task Only_replies_to_pending_requests_are_verified()
     {
         var (task, sent) = await _test.SubmitNextAsync();
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);

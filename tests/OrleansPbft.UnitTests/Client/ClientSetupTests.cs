@@ -33,7 +33,7 @@ public sealed class ClientSetupTests
     }
 
     [Fact]
-    public async Task A_client_of_a_known_cluster_asks_no_silo_and_leaves_a_given_key_usable()
+    public async Task A_client_of_a_known_cluster_queries_no_silo_and_leaves_a_given_key_usable()
     {
         using var key = KeyPair.Create();
         var options = new PbftClientOptions

@@ -42,7 +42,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     /// An attacker who answers at a member's address can influence which exception HttpClient throws.
     /// </summary>
     [Fact]
-    public async Task Whatever_a_request_for_epochs_throws_counts_as_no_answer()
+    public async Task Any_exception_from_a_request_for_epochs_counts_as_no_answer()
     {
         var handler = new SocketsHttpHandler();
         handler.Dispose(); // now it throws an exception that is not a network error
@@ -53,7 +53,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_follows_page_by_page_and_keeps_the_clusters_id()
+    public async Task The_follower_fetches_epochs_page_by_page_and_keeps_the_cluster_id()
     {
         var file = Founded.After(ClusterFile.PageSize + 1);
 
@@ -65,7 +65,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_stops_at_a_false_certificate_and_continues_with_another_source()
+    public async Task The_follower_stops_at_a_false_certificate_and_continues_with_another_source()
     {
         var hostile = Replaced.End(Replaced.Current.ToMembers("e", "x", "y", "z"), signers: ["e"]);
 
@@ -83,7 +83,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     [Theory]
     [InlineData(1, new long[] { 0, 2 })]
     [InlineData(3, new long[] { 0, 2, 3 })]
-    public async Task A_slow_source_neither_takes_it_back_nor_repeats_an_epoch(int slowEpoch, long[] entered)
+    public async Task A_slow_source_causes_no_older_or_repeated_epoch(int slowEpoch, long[] entered)
     {
         var (file, answer) = (Founded.After(3), new TaskCompletionSource<EpochCertificate[]>());
         var slow = _follower.FollowAsync((_, _) => answer.Task, Cancelled);
@@ -93,11 +93,11 @@ public sealed class EpochFollowerTests : IAsyncDisposable
         await slow;
 
         Assert.Equal(entered, _entered);
-        Assert.Equal(entered[1..], _followed.Select(static one => one.Current.Epoch));
+        Assert.Equal(entered[1..], _followed.Select(static followed => followed.Current.Epoch));
     }
 
     [Fact]
-    public async Task A_source_that_lies_or_stalls_holds_up_no_page_of_another()
+    public async Task A_lying_or_stalling_source_does_not_delay_other_sources()
     {
         var (file, other) = (Founded.After(2 * ClusterFile.PageSize + 1), Found(service: "Counter").After(16));
         var (stalled, asked) = (new TaskCompletionSource<EpochCertificate[]>(), new List<long>());
@@ -152,7 +152,7 @@ public sealed class EpochFollowerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_read_under_way_is_ordered_in_the_new_epoch()
+    public async Task A_read_in_flight_is_ordered_in_the_new_epoch()
     {
         await using var client = new PbftClient(_follower, Key("a/client"), options: null, _time);
         var call = client.QueryAsync("get"u8.ToArray(), Cancelled);

@@ -26,7 +26,7 @@ public sealed class EventStreamReaderTests
     }
 
     [Fact]
-    public async Task A_long_event_is_read_and_one_without_end_is_refused()
+    public async Task A_long_event_is_read_and_an_endless_event_is_refused()
     {
         var fits = $"data: {new string('x', 500_000)}\n\n";
         var read = await new EventStreamReader(new MemoryStream(Encoding.UTF8.GetBytes(fits))).ReadAsync(

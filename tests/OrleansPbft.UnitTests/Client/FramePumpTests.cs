@@ -11,7 +11,7 @@ public sealed class FramePumpTests : IDisposable
     private readonly CancellationTokenSource _stop = new();
 
     [Fact]
-    public async Task Frames_added_within_two_turns_are_sent_together()
+    public async Task Frames_added_within_two_yields_are_sent_together()
     {
         var asked = 0;
         FramePump pump = null!;
@@ -59,7 +59,7 @@ public sealed class FramePumpTests : IDisposable
     [Theory]
     [InlineData(1, true)]
     [InlineData(100, false)]
-    public async Task A_polling_thread_sends_what_it_added_in_one_message_unless_that_is_much(int frames, bool isInline)
+    public async Task A_polling_thread_sends_its_frames_itself_unless_they_exceed_one_message(int frames, bool isInline)
     {
         var pump = new FramePump(1 << 20, messageBytes: LinkFrame.BytesOf(1) * 10);
         var sent = new TaskCompletionSource<(string, Thread)>(TaskCreationOptions.RunContinuationsAsynchronously);

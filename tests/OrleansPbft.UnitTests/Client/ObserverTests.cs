@@ -6,23 +6,23 @@ namespace OrleansPbft.Client.Tests;
 /// <summary>The observer of a client sees everything that the client sees, and changes nothing.</summary>
 public sealed class ObserverTests : IAsyncDisposable
 {
-    private readonly Notes _notes = new();
+    private readonly RecordingObserver _observer = new();
     private readonly ClientUnderTest _test;
 
-    public ObserverTests() => _test = new(new() { Observer = _notes, RetransmitAfter = TimeSpan.FromSeconds(1) });
+    public ObserverTests() => _test = new(new() { Observer = _observer, RetransmitAfter = TimeSpan.FromSeconds(1) });
 
     [Fact]
     public async Task An_observer_sees_every_reply_including_wrong_and_late_ones()
     {
         var (task, sent) = await _test.SubmitNextAsync();
-        _notes.Seen.Clear();
+        _observer.Seen.Clear();
 
         _test.Reply(sent, ReplyStatus.Executed, replicas: [3], SignedReplicas.Results("lie"));
         _test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1, 2]); // the third reply is no longer needed
 
         var outcome = await task.InTime();
         Assert.Equal(("r", "{0,1}"), (ClientUnderTest.Text(outcome), outcome.Replicas.ToString()));
-        Assert.Equal(["1: reply of 3", "1: reply of 0", "1: reply of 1", "1: reply of 2"], _notes.Seen);
+        Assert.Equal(["1: reply of 3", "1: reply of 0", "1: reply of 1", "1: reply of 2"], _observer.Seen);
     }
 
     [Fact]
@@ -35,7 +35,7 @@ public sealed class ObserverTests : IAsyncDisposable
 
         Assert.Equal(
             [(sent.Request, "{0}"), (sent.Request, "{0,1,2,3}")],
-            _notes.Sent.Select(static one => (one.Request, one.To.ToString()))
+            _observer.Sent.Select(static send => (send.Request, send.To.ToString()))
         );
     }
 
@@ -43,19 +43,19 @@ public sealed class ObserverTests : IAsyncDisposable
     public async Task An_observer_sees_that_a_reply_signed_with_the_wrong_key_is_rejected()
     {
         var (task, sent) = await _test.SubmitNextAsync();
-        _notes.Seen.Clear();
+        _observer.Seen.Clear();
 
         _test.Transport.Deliver(
             _test.Replicas.Sign(2, sent.Request, ReplyStatus.Executed, SignedReplicas.Results("lie"), key: 3)
         );
 
         Assert.False(task.IsCompleted);
-        Assert.StartsWith("1: rejected as ", Assert.Single(_notes.Seen), StringComparison.Ordinal);
+        Assert.StartsWith("1: rejected as ", Assert.Single(_observer.Seen), StringComparison.Ordinal);
     }
 
     public ValueTask DisposeAsync() => _test.DisposeAsync();
 
-    private sealed class Notes : IClientObserver
+    private sealed class RecordingObserver : IClientObserver
     {
         public List<string> Seen { get; } = [];
 

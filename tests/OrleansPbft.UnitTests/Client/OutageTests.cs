@@ -200,7 +200,7 @@ public sealed class OutageTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Backups_that_say_that_they_are_not_the_primary_neither_redirect_nor_end_a_request()
+    public async Task NotPrimary_replies_from_backups_neither_redirect_nor_end_a_request()
     {
         var (task, sent) = await _test.SubmitNextAsync();
 

@@ -5,7 +5,7 @@ namespace OrleansPbft.Client.Tests;
 public sealed class PollPacerTests
 {
     [Fact]
-    public void Many_idle_subscribers_take_turns_and_a_single_subscriber_only_pauses()
+    public void Polls_of_many_idle_subscribers_are_spread_out_and_a_single_subscriber_only_pauses()
     {
         var time = new ManualTime();
         var pacer = new PollPacer(time);

@@ -44,7 +44,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task After_the_other_side_has_closed_its_last_bytes_are_read_and_then_none()
+    public async Task A_stream_ends_after_the_last_bytes_of_a_closed_peer_are_read()
     {
         await _near.WriteAsync(new byte[3], Cancelled);
         await _near.DisposeAsync();
@@ -94,7 +94,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_port_without_a_listener_refuses()
+    public async Task A_connection_to_a_port_without_a_listener_is_refused()
     {
         var failure = await Assert.ThrowsAsync<SocketException>(() =>
             PolledStream.ConnectAsync(new("127.0.0.1", _port), Cancelled).InTime()
@@ -121,7 +121,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
     /// the process would stall.
     /// </summary>
     [Fact]
-    public async Task A_reader_that_leaves_continues_on_the_pool_even_if_it_was_preempted()
+    public async Task A_reader_that_leaves_its_poller_continues_on_the_thread_pool_even_if_preempted()
     {
         using var thread = new PollingThread();
         var leaving = LeaveAsync();
@@ -165,7 +165,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_reader_that_has_kept_the_thread_for_long_waits_for_the_next_poll()
+    public async Task A_reader_that_has_blocked_the_polling_thread_waits_for_the_next_poll()
     {
         using var thread = new PollingThread();
         _near.ContinueOn(thread.Poller, Unlimited);

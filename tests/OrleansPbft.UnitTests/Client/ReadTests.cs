@@ -49,7 +49,7 @@ public sealed class ReadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Read_replies_with_a_forged_authenticate_do_not_count()
+    public async Task Read_replies_with_a_forged_tag_do_not_count()
     {
         var (task, sent) = await _test.QueryAsync();
         for (var i = 0; i < 4; i++)
@@ -186,7 +186,7 @@ public sealed class ReadTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Too_many_reads_at_a_time_are_refused_and_bad_ones_never_sent()
+    public async Task Excess_concurrent_reads_are_refused_and_invalid_reads_are_never_sent()
     {
         await using var test = new ClientUnderTest(new() { MaxWaitingCalls = 1 });
         var (task, sent) = await test.QueryAsync();

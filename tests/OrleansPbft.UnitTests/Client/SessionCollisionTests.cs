@@ -11,7 +11,7 @@ public sealed class SessionCollisionTests
     [Theory]
     [InlineData((byte)ReplyStatus.Executed)]
     [InlineData((byte)ReplyStatus.ResultDropped)]
-    public async Task The_reply_to_another_request_with_the_same_number_is_not_taken_for_an_answer(byte status)
+    public async Task A_reply_to_another_request_with_the_same_number_is_ignored(byte status)
     {
         await using var test = new ClientUnderTest();
         var (call, sent) = await test.SubmitNextAsync();

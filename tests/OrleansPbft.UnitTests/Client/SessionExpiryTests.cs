@@ -63,7 +63,7 @@ public sealed class SessionExpiryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_request_that_waited_long_for_a_connection_leaves_in_a_new_session()
+    public async Task A_request_that_waited_long_for_a_connection_is_sent_in_a_new_session()
     {
         _test.Transport.State = TransportState.Disconnected;
         var call = _test.Submit();
@@ -99,7 +99,7 @@ public sealed class SessionExpiryTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Calls_that_shared_an_expired_request_are_sent_again_without_those_that_have_ended()
+    public async Task An_expired_shared_request_is_resent_without_the_calls_that_have_ended()
     {
         await using var test = new ClientUnderTest(window: 1, sharesRequests: true);
         using var cancel = new CancellationTokenSource();
@@ -157,7 +157,7 @@ public sealed class SessionExpiryTests : IAsyncDisposable
     /// clock is ahead.
     /// </summary>
     [Fact]
-    public async Task An_old_agreed_time_does_not_set_the_client_back()
+    public async Task An_old_agreed_time_does_not_set_back_the_client_clock()
     {
         var (_, sent) = await _test.SubmitNextAsync();
         _test.Time.SetWallClock(TimeSpan.FromHours(1));

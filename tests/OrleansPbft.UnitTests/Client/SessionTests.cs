@@ -10,7 +10,7 @@ public sealed class SessionTests : IAsyncDisposable
 
     /// <summary>The session window limits the requests in flight. Further requests wait in order of arrival.</summary>
     [Fact]
-    public async Task Requests_beyond_the_window_wait_for_their_turn()
+    public async Task Requests_beyond_the_window_are_queued()
     {
         var (first, sentFirst) = await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++)
@@ -32,7 +32,7 @@ public sealed class SessionTests : IAsyncDisposable
 
     /// <summary>A request that never got its turn was not executed, and the error says so.</summary>
     [Fact]
-    public async Task A_request_that_never_got_its_turn_was_not_executed()
+    public async Task A_request_that_timed_out_in_the_queue_was_not_executed()
     {
         await _test.SubmitNextAsync();
         for (var i = 0; i < 3; i++)
@@ -151,7 +151,7 @@ public sealed class SessionTests : IAsyncDisposable
 
     /// <summary>Requests that were in flight on a lost connection are sent to all replicas over the next one.</summary>
     [Fact]
-    public async Task After_a_new_connection_everything_in_flight_is_sent_again_to_all()
+    public async Task After_a_reconnect_all_requests_in_flight_are_resent_to_all_replicas()
     {
         var (first, sentFirst) = await _test.SubmitNextAsync();
         var (second, sentSecond) = await _test.SubmitNextAsync();
@@ -175,7 +175,7 @@ public sealed class SessionTests : IAsyncDisposable
     /// client must not retransmit to the other replicas, because they would throttle the client.
     /// </summary>
     [Fact]
-    public async Task After_a_new_connection_to_one_replica_only_that_one_is_asked_again()
+    public async Task After_a_reconnect_to_one_replica_requests_are_resent_only_to_that_replica()
     {
         var (_, sent) = await _test.SubmitNextAsync();
         var (_, read) = await _test.QueryAsync();
@@ -185,7 +185,7 @@ public sealed class SessionTests : IAsyncDisposable
         var again = new[] { await _test.Transport.NextAsync(), await _test.Transport.NextAsync() };
         Assert.Equal(
             [(sent.Request, "{3}"), (read.Request, "{3}")],
-            again.Select(static one => (one.Request, one.To.ToString()))
+            again.Select(static resent => (resent.Request, resent.To.ToString()))
         );
         Assert.False(_test.Transport.TryNext(out _));
     }
@@ -225,7 +225,7 @@ public sealed class SessionTests : IAsyncDisposable
     /// later, so it may ask again.
     /// </summary>
     [Fact]
-    public async Task A_client_that_is_not_listed_fails_at_once_and_may_ask_again()
+    public async Task An_unlisted_client_fails_at_once_and_may_retry()
     {
         var (inFlight, _) = await _test.SubmitNextAsync();
         var read = _test.Client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken);

@@ -14,6 +14,6 @@ public sealed class SpanNameTests
     [InlineData("\u0080{\"grain\":7}", "Grains")]
     [InlineData("\u0080{\"grain\":\"\u00ff\",\"key\":\"a\",\"call\":\"Pay\"}", "Grains")]
     [InlineData("\u0080{\"grain\":\"Account\",\"key\":\"a\",\"call\":\"Pay\"}", "Account.Pay")]
-    public void Any_bytes_get_a_name(string bytes, string name) =>
+    public void Any_operation_bytes_yield_a_span_name(string bytes, string name) =>
         Assert.Equal(name, CallSpans.NameOf(Encoding.Latin1.GetBytes(bytes), ["Grains", "KeyValueStore"]));
 }

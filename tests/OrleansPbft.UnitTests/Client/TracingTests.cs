@@ -50,10 +50,10 @@ public sealed class TracingTests : IDisposable
     public async Task A_request_has_a_span_and_sends_its_trace_context()
     {
         TraceSampling.Ratio = 1;
-        await using var it = new ClientUnderTest();
-        var task = it.Submit();
-        var sent = await it.Transport.NextAsync();
-        it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], sequence: 7);
+        await using var test = new ClientUnderTest();
+        var task = test.Submit();
+        var sent = await test.Transport.NextAsync();
+        test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1], sequence: 7);
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
@@ -74,11 +74,11 @@ public sealed class TracingTests : IDisposable
     public async Task A_request_joins_its_callers_trace_and_does_not_change_the_current_activity()
     {
         TraceSampling.Ratio = 0;
-        await using var it = new ClientUnderTest();
+        await using var test = new ClientUnderTest();
         using var outer = _app.StartActivity("caller")!;
-        var (task, sent) = await it.SubmitNextAsync();
+        var (task, sent) = await test.SubmitNextAsync();
         Assert.Same(outer, Activity.Current);
-        it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
+        test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
@@ -93,12 +93,12 @@ public sealed class TracingTests : IDisposable
     public async Task A_request_span_skips_an_activity_that_no_listener_sees()
     {
         TraceSampling.Ratio = 0;
-        await using var it = new ClientUnderTest();
+        await using var test = new ClientUnderTest();
         using var inner = new Activity("HttpRequestIn")
             .SetParentId("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")
             .Start();
-        var (task, sent) = await it.SubmitNextAsync();
-        it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
+        var (task, sent) = await test.SubmitNextAsync();
+        test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
@@ -112,9 +112,9 @@ public sealed class TracingTests : IDisposable
     public async Task A_request_that_is_not_sampled_has_no_span_and_sends_no_trace_context()
     {
         TraceSampling.Ratio = 0;
-        await using var it = new ClientUnderTest();
-        var (task, sent) = await it.SubmitNextAsync();
-        it.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
+        await using var test = new ClientUnderTest();
+        var (task, sent) = await test.SubmitNextAsync();
+        test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
         Assert.Null(sent.TraceParent);
@@ -125,11 +125,11 @@ public sealed class TracingTests : IDisposable
     public async Task The_span_of_a_request_records_its_retransmission()
     {
         TraceSampling.Ratio = 1;
-        await using var it = new ClientUnderTest();
-        var (task, sent) = await it.SubmitNextAsync();
-        it.Time.Advance(new PbftClientOptions().RetransmitAfter);
-        var again = await it.Transport.NextAsync();
-        it.Reply(again, ReplyStatus.Executed, replicas: [2, 3]);
+        await using var test = new ClientUnderTest();
+        var (task, sent) = await test.SubmitNextAsync();
+        test.Time.Advance(new PbftClientOptions().RetransmitAfter);
+        var again = await test.Transport.NextAsync();
+        test.Reply(again, ReplyStatus.Executed, replicas: [2, 3]);
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
@@ -151,10 +151,10 @@ public sealed class TracingTests : IDisposable
     public async Task A_failed_request_has_a_span_whether_it_was_sampled_or_not(double ratio)
     {
         TraceSampling.Ratio = ratio;
-        await using var it = new ClientUnderTest();
-        var (task, _) = await it.SubmitNextAsync();
+        await using var test = new ClientUnderTest();
+        var (task, _) = await test.SubmitNextAsync();
 
-        it.Time.Advance(TimeSpan.FromSeconds(11));
+        test.Time.Advance(TimeSpan.FromSeconds(11));
 
         await Assert.ThrowsAsync<PbftTimeoutException>(() => task.InTime());
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
@@ -171,11 +171,11 @@ public sealed class TracingTests : IDisposable
     public async Task Only_a_few_of_many_failures_get_a_span()
     {
         TraceSampling.Ratio = 0;
-        await using var it = new ClientUnderTest();
-        it.Transport.Close("gone");
+        await using var test = new ClientUnderTest();
+        test.Transport.Close("gone");
 
         for (var i = 0; i < 1000; i++)
-            await Assert.ThrowsAsync<PbftConnectionException>(() => it.Submit());
+            await Assert.ThrowsAsync<PbftConnectionException>(() => test.Submit());
 
         Assert.Equal(10, _spans.Count);
     }
@@ -184,9 +184,9 @@ public sealed class TracingTests : IDisposable
     public async Task The_span_of_a_read_records_its_outcome()
     {
         TraceSampling.Ratio = 1;
-        await using var it = new ClientUnderTest();
-        var (task, sent) = await it.QueryAsync();
-        it.ReplyToRead(sent, replicas: [0, 1, 2]);
+        await using var test = new ClientUnderTest();
+        var (task, sent) = await test.QueryAsync();
+        test.ReplyToRead(sent, replicas: [0, 1, 2]);
         await task.InTime();
 
         var read = Assert.Single(_spans);

@@ -12,7 +12,7 @@ public sealed class VotingKeyRenewalTests : IPbftClient
     private int _keys;
 
     [Fact]
-    public async Task The_request_is_signed_again_in_each_epoch_that_comes_between()
+    public async Task A_renewal_is_signed_again_after_each_intervening_epoch_change()
     {
         _interruptions = RenewVotingKey.MaxPerDay;
 
@@ -23,7 +23,7 @@ public sealed class VotingKeyRenewalTests : IPbftClient
     }
 
     [Fact]
-    public async Task Any_other_refusal_ends_it() =>
+    public async Task Any_other_refusal_ends_the_renewal() =>
         Assert.Contains(
             "is used twice",
             (await Assert.ThrowsAsync<PbftOperationException>(() => RenewAsync("a/voting"))).Message

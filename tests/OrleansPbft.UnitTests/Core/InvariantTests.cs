@@ -49,7 +49,7 @@ public sealed class InvariantTests
     }
 
     [Fact]
-    public void The_value_of_an_event_is_read_only_as_what_its_kind_has()
+    public void The_value_of_an_event_can_be_read_only_as_the_type_of_its_kind()
     {
         var ignored = Effect.Report(ProtocolEventKind.Ignored, default, default, amount: 4).Event;
 

@@ -11,7 +11,7 @@ public sealed class MessageLogReportTests
         .Machine;
 
     [Fact]
-    public void A_slot_shows_its_phase_and_who_voted_for_and_against_its_batch()
+    public void A_slot_shows_its_phase_and_the_votes_for_and_against_its_batch()
     {
         var proposal = Make.PrePrepare(2, Make.Request(1)); // it cannot be executed before the first slot
 

@@ -49,7 +49,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     private long _allocated;
 
     [Fact]
-    public void A_lone_write_costs_what_it_did() =>
+    public void A_single_write_has_the_recorded_cost() =>
         Require(
             writes: 1,
             new(Messages: 29, BytesSent: 4816, Flushes: 8, BytesWritten: 3424, Signed: 2, Verified: 4),
@@ -57,7 +57,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         );
 
     [Fact]
-    public void A_write_in_a_full_batch_costs_what_it_did() =>
+    public void A_write_in_a_full_batch_has_the_recorded_cost() =>
         Require(
             writes: FullBatch,
             new(
@@ -75,7 +75,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
     [Theory]
     [InlineData(1, 6, 10)]
     [InlineData(8, 4, 10)]
-    public void A_request_with_grain_calls_needs_the_signatures_that_it_did(int calls, int made, int verified)
+    public void A_request_with_grain_calls_needs_the_recorded_number_of_signatures(int calls, int made, int verified)
     {
         _createService = static () => new ScriptedService();
         _operationsOf = _ => [.. Enumerable.Repeat<ReadOnlyMemory<byte>>(Counter.Add(1), calls)];
@@ -90,7 +90,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>64 keys are overwritten eight times, and so are the replies in the sessions' windows.</summary>
     [Fact]
-    public void A_checkpoint_hashes_and_stores_what_it_did()
+    public void A_checkpoint_has_the_recorded_hashing_and_storage_cost()
     {
         Start(clients: FullBatch / WritesOfClient, Options with { CheckpointInterval = Batches });
         WriteBatches(FullBatch);
@@ -98,7 +98,9 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
 
         WriteBatches(FullBatch);
 
-        Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.StableCheckpoint));
+        Assert.All(_replicas, static replica =>
+            Assert.Equal(2 * Batches, replica.Node.Replica!.Gauges.StableCheckpoint)
+        );
         // The counts are per replica. Each changed row is hashed in its old and its new form, and is stored a second
         // time in the change set.
         Assert.Equal(
@@ -113,7 +115,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
 
     public void Dispose()
     {
-        _owned.ForEach(static one => one.Dispose());
+        _owned.ForEach(static owned => owned.Dispose());
         _metrics.Dispose();
         _keys.Dispose();
     }
@@ -142,12 +144,12 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         );
         output.WriteLine($"{actual}, {_allocated / count:0} bytes allocated");
         Assert.Equal(4 * count, _replies);
-        Assert.All(_replicas, static one => Assert.Equal(2 * Batches, one.Node.Replica!.Gauges.LastExecuted));
+        Assert.All(_replicas, static replica => Assert.Equal(2 * Batches, replica.Node.Replica!.Gauges.LastExecuted));
         Assert.Equal(expected, actual);
         Assert.InRange(_allocated / count / allocated, 1 - AllocationMargin, 1 + AllocationMargin);
     }
 
-    private long Total(Func<SimulatedStorage, long> count) => _replicas.Sum(one => count(one.Disk));
+    private long Total(Func<SimulatedStorage, long> count) => _replicas.Sum(replica => count(replica.Disk));
 
     private void Start(int clients, ProtocolOptions options)
     {
@@ -184,9 +186,9 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             Clock = clock,
             Network = new Sink(this, id.Index),
             Wake = () => _isWoken = true,
-            Observe = one => new ReplicaObserver(
+            Observe = membership => new ReplicaObserver(
                 id,
-                one,
+                membership,
                 cluster.Membership.Id,
                 Options,
                 history,
@@ -247,8 +249,8 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         if (to.IsClient)
         {
             List<Input> inputs = [];
-            _clients.Single(one => one.Signer.Client == to.Client).Verifier.TryVerify(envelope, inputs);
-            _replies += inputs.Count(static one => one.Reply.Status == ReplyStatus.Executed);
+            _clients.Single(client => client.Signer.Client == to.Client).Verifier.TryVerify(envelope, inputs);
+            _replies += inputs.Count(static input => input.Reply.Status == ReplyStatus.Executed);
             return;
         }
 

@@ -85,13 +85,13 @@ public sealed class EndorsedProposalTests : IDisposable
     public void The_largest_proposal_with_outcomes_is_accepted()
     {
         var count = Options.MaxBatchSize;
-        var (calls, each) = (Options.MaxDraftCalls, Options.MaxDraftCalls / count);
-        var room = (Options.MaxDraftBytes / count) - (int)MessageEncoding.RequestEnvelopeBytes(each, 0);
+        var (calls, callsPerRequest) = (Options.MaxDraftCalls, Options.MaxDraftCalls / count);
+        var room = (Options.MaxDraftBytes / count) - (int)MessageEncoding.RequestEnvelopeBytes(callsPerRequest, 0);
         var draft = Proposal([
             .. Enumerable
                 .Range(1, count)
                 .Select(number =>
-                    _cluster.Request(number, [new string('x', room), .. Enumerable.Repeat("", each - 1)])
+                    _cluster.Request(number, [new string('x', room), .. Enumerable.Repeat("", callsPerRequest - 1)])
                 ),
         ]).Batch;
         ReadOnlyMemory<byte>[] outcomes =
@@ -148,7 +148,7 @@ public sealed class EndorsedProposalTests : IDisposable
     }
 
     [Fact]
-    public void Any_bytes_of_a_peer_can_be_compared_with_an_outcome()
+    public void Comparing_an_outcome_with_arbitrary_bytes_is_safe()
     {
         var ours = PeerMessages.RealOutcome;
         byte[][] insertions =

@@ -29,7 +29,7 @@ public sealed class FalseCountTests : IDisposable
     }
 
     [Fact]
-    public void A_range_allocates_nothing_for_items_that_it_lacks()
+    public void A_range_with_a_false_count_allocates_nothing_for_the_missing_items()
     {
         byte[] range = [(byte)KeyValueOutcome.Range, .. BitConverter.GetBytes(KeyValueStore.MaxRangeItems)];
 

@@ -50,7 +50,7 @@ public sealed class FileTests : IDisposable
     }
 
     [Fact]
-    public void A_directory_that_cannot_be_opened_is_not_taken_as_flushed()
+    public void A_directory_that_cannot_be_opened_does_not_count_as_flushed()
     {
         FileSync.FlushDirectory(_directory.FullName);
 

@@ -165,12 +165,12 @@ public sealed class MalformedBodyTests : IDisposable
     public void The_results_of_a_reply_are_limited_and_must_fill_it_exactly()
     {
         var largest = Body(Limits.MaxResultsBytes);
-        var one = Body(1);
+        var small = Body(1);
 
         Expect(RejectReason.None, Forge.ByReplica(_cluster, MessageKind.Reply, largest));
         Expect(RejectReason.TooLarge, Forge.ByReplica(_cluster, MessageKind.Reply, Body(Limits.MaxResultsBytes + 1)));
-        Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, [.. one, 0]));
-        Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, one[..^1]));
+        Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, [.. small, 0]));
+        Expect(RejectReason.Malformed, Forge.ByReplica(_cluster, MessageKind.Reply, small[..^1]));
 
         byte[] Body(int results) =>
             Forge.Body((ref WireWriter w) => MessageEncoding.WriteReply(ref w, _cluster.Reply(results: results)));

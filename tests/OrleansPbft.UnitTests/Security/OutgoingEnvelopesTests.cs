@@ -66,7 +66,7 @@ public sealed class OutgoingEnvelopesTests : IDisposable
     /// again.
     /// </summary>
     [Fact]
-    public void A_leaders_own_replica_gets_its_proposal_as_it_was_made()
+    public void The_replica_of_a_leader_gets_the_proposal_unchanged()
     {
         var self = _cluster.Replicas[0];
         var made = TestKeys.Proposal(_cluster.Keys.Request(1));
@@ -92,7 +92,9 @@ public sealed class OutgoingEnvelopesTests : IDisposable
         outgoing.Flush();
 
         var sent = _cluster.Log.Skip(before).ToArray();
-        Assert.All(sent, static one => Assert.True(one.Envelope.Length <= EnvelopeEncoding.MaxPackBodyBytes + 64));
+        Assert.All(sent, static message =>
+            Assert.True(message.Envelope.Length <= EnvelopeEncoding.MaxPackBodyBytes + 64)
+        );
         _cluster.Deliver();
         Assert.Equal(2503, _cluster.Replicas[1].Inputs.Count);
     }
@@ -233,7 +235,10 @@ public sealed class OutgoingEnvelopesTests : IDisposable
             .Replicas[0]
             .Outgoing.Answer([ReplyTo(1, first), ReplyTo(2, second), ReplyTo(3, first), ReplyTo(4, 0)], []);
 
-        var sent = _cluster.Log.Skip(before).Select(static one => Forge.Frame(one.Envelope.ToArray())).ToArray();
+        var sent = _cluster
+            .Log.Skip(before)
+            .Select(static message => Forge.Frame(message.Envelope.ToArray()))
+            .ToArray();
         Assert.Equal([MessageKind.Pack, MessageKind.Reply, MessageKind.Reply], sent.Select(static frame => frame.Kind));
         Assert.Equal([TagType.Mac, TagType.Mac, TagType.Signature], sent.Select(static frame => frame.TagType));
         Assert.Equal(

@@ -62,10 +62,10 @@ internal static class PeerMessages
     }
 
     /// <summary>The same VIEW-CHANGE with the envelope that its sender authenticates.</summary>
-    public static ViewChange Signed(TestKeys cluster, ViewChange one) =>
-        one with
+    public static ViewChange Signed(TestKeys cluster, ViewChange viewChange) =>
+        viewChange with
         {
-            Envelope = cluster.Signer(one.Sender).Sign(one),
+            Envelope = cluster.Signer(viewChange.Sender).Sign(viewChange),
         };
 
     /// <summary>Stand-ins for the outcomes of requests: one for each letter. "-" gives none.</summary>

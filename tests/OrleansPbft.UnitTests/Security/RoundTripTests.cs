@@ -23,7 +23,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_checkpoint_and_a_status_open_as_they_were_authenticated()
+    public void A_checkpoint_and_a_status_round_trip()
     {
         var checkpoint = new Checkpoint(new(128), Digest.Of("state"u8), R1);
         var status = new Status(new(2), false, new(128), new(140), R1) { ViewsGivenUp = 3, HighestOpen = new(153) };
@@ -47,7 +47,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_suspicion_and_a_view_change_open_as_they_were_authenticated_and_keep_their_bytes()
+    public void A_suspicion_and_a_view_change_round_trip_and_keep_their_bytes()
     {
         var suspicion = _cluster.Signer(R1).Sign(new Suspect(new(2), R1));
         var viewChange = _cluster.Signer(R1).Sign(PeerMessages.ViewChange(_cluster, R1));
@@ -72,8 +72,8 @@ public sealed class RoundTripTests : IDisposable
         Assert.Equal((newView.View, newView.Decision, R1), (opened.View, opened.Decision, opened.Sender));
         Assert.Equal(envelope, opened.Envelope.ToArray());
         Assert.Equal(
-            newView.ViewChanges.Select(static one => one.Envelope.ToArray()),
-            opened.ViewChanges.Select(static one => one.Envelope.ToArray())
+            newView.ViewChanges.Select(static viewChange => viewChange.Envelope.ToArray()),
+            opened.ViewChanges.Select(static viewChange => viewChange.Envelope.ToArray())
         );
         for (var i = 0; i < opened.ViewChanges.Length; i++)
             Assert.True(opened.ViewChanges[i].HasSameContent(newView.ViewChanges[i]));
@@ -106,7 +106,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_batch_and_the_request_to_fetch_it_open_as_they_were_authenticated()
+    public void A_batch_and_its_fetch_request_round_trip()
     {
         var batch = Proposal(_cluster.Request(1), _cluster.Request(2, "x")).Batch;
         var fetch = new FetchBatch(new(5), batch.Digest, R1);
@@ -126,7 +126,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void Chunks_and_the_request_to_fetch_them_open_as_they_were_authenticated()
+    public void Chunks_and_their_fetch_request_round_trip()
     {
         ChunkId[] ids = [ChunkId.Index, PeerMessages.Id(1, 0xAB), PeerMessages.Id(2, 0x12)];
         var fetch = new FetchChunks(new(256), [.. ids], R1);
@@ -148,7 +148,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_request_decodes_as_it_was_sent_and_keeps_its_bytes()
+    public void A_request_round_trips_and_keeps_its_bytes()
     {
         var signedRequest = _cluster.Request(number: 9, "get a", "", "put b 2");
 
@@ -258,7 +258,7 @@ public sealed class RoundTripTests : IDisposable
     }
 
     [Fact]
-    public void A_read_decodes_as_it_was_sent()
+    public void A_read_round_trips()
     {
         var signedRead = _cluster.Client.SignRead(long.MaxValue, [Bytes("get a"), Bytes("")]);
 

@@ -35,18 +35,18 @@ public sealed class SessionKeyTests
         var sent = cluster.Log.TakeLast(2).ToArray();
         Assert.Equal(
             [MessageKind.SessionKey, MessageKind.Status],
-            sent.Select(static one => one.Kind).Order().Reverse()
+            sent.Select(static message => message.Kind).Order().Reverse()
         );
         Assert.Equal(
             TagType.Signature,
-            Frame(sent.Single(static one => one.Kind == MessageKind.Status).Envelope).TagType
+            Frame(sent.Single(static message => message.Kind == MessageKind.Status).Envelope).TagType
         );
         cluster.Deliver();
         Assert.Equal(TagType.Mac, Frame(cluster.Sign(0, 1, MacCluster.StatusOf(0))).TagType);
     }
 
     [Fact]
-    public void A_restarted_replica_is_heard_at_once()
+    public void Messages_of_a_restarted_replica_are_accepted_at_once()
     {
         using var cluster = new MacCluster();
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
@@ -75,7 +75,7 @@ public sealed class SessionKeyTests
     }
 
     [Fact]
-    public void A_replica_hears_its_peers_again_as_soon_as_a_copy_of_it_has_stopped()
+    public void A_replica_accepts_messages_of_its_peers_again_as_soon_as_its_duplicate_has_stopped()
     {
         using var cluster = new MacCluster();
         var original = cluster.Replicas[1];
@@ -144,7 +144,7 @@ public sealed class SessionKeyTests
     }
 
     [Fact]
-    public void Nobody_but_its_owner_can_raise_a_generation()
+    public void Only_the_owner_of_a_key_can_raise_its_generation()
     {
         using var cluster = new MacCluster();
         var generation = cluster.Replicas[1].Sessions.Generation;
@@ -273,7 +273,7 @@ public sealed class SessionKeyTests
         {
             using var key = KeyPair.Create();
             using var sessions = SessionKeys.OfClient(cluster.Membership.Id, 4, key, time: cluster.Time);
-            var sink = new Kept();
+            var sink = new RecordingSink();
             sessions.Attach(sink);
             sessions.Announce();
             reasons.Add(replica.Receive(sink.Envelopes[1]));
@@ -374,7 +374,7 @@ public sealed class SessionKeyTests
     }
 
     [Fact]
-    public void A_verifier_without_session_keys_accepts_only_what_is_signed()
+    public void A_verifier_without_session_keys_accepts_only_signed_messages()
     {
         using var cluster = new MacCluster();
         var verifier = cluster.Keys.Verifier();
@@ -413,7 +413,7 @@ public sealed class SessionKeyTests
         return Forge.ByReplica(cluster.Keys, MessageKind.SessionKey, body, new(sender), cluster.Keys.Keys[key]);
     }
 
-    private sealed class Kept : IEnvelopeSink
+    private sealed class RecordingSink : IEnvelopeSink
     {
         public List<byte[]> Envelopes { get; } = [];
 

@@ -20,12 +20,12 @@ public sealed class ClientRegisterTests
 
         Assert.Equal([new($"{Alice}", "alice", By: $"{Operator}")], Change(new AllowClient($"{Alice}", "alice")));
         Assert.True(_register.Allows(Alice));
-        Assert.Equal(["operator", "alice"], Ask("").Select(static one => one.Name));
-        Assert.Equal(["alice"], Ask($"{Operator}").Select(static one => one.Name));
+        Assert.Equal(["operator", "alice"], Ask("").Select(static client => client.Name));
+        Assert.Equal(["alice"], Ask($"{Operator}").Select(static client => client.Name));
         // A query that had to be ordered.
-        Assert.Equal(["alice"], Change(new ListClients($"{Operator}"), by: Alice).Select(static one => one.Name));
+        Assert.Equal(["alice"], Change(new ListClients($"{Operator}"), by: Alice).Select(static client => client.Name));
 
-        Assert.Equal(["alice"], Change(new RemoveClient($"{Alice}")).Select(static one => one.Name));
+        Assert.Equal(["alice"], Change(new RemoveClient($"{Alice}")).Select(static client => client.Name));
         Assert.False(_register.Allows(Alice));
         Assert.Empty(Change(new RemoveClient($"{Alice}")));
     }
@@ -38,14 +38,16 @@ public sealed class ClientRegisterTests
 
         _register.BeginRequest();
         _register.SetPermanent([(Operator, "operator")]);
-        Assert.InRange(_register.Steps, 1, 200);
+        Assert.Equal(Work.OfClientEntry, _register.Steps); // reads only the operator's entry
 
+        _register.BeginRequest();
+        var commandCost = (2 * Work.OfClientEntry) + new ListClients("").Encode().Length;
         Assert.Equal(101, Ask("").Length);
-        Assert.InRange(_register.Steps, 10_000, 20_000);
+        Assert.Equal(commandCost + (101 * Work.OfClientEntry), _register.Steps);
     }
 
     [Fact]
-    public void Nobody_else_may_change_the_list_and_the_first_clients_stay()
+    public void Only_permanent_clients_may_change_the_list_and_they_cannot_be_removed()
     {
         Change(new AllowClient($"{Alice}", "alice"));
         var root = ((IStateMachine)_register).State.Root;

@@ -293,7 +293,7 @@ public sealed class OrderedStoreTests
     }
 
     [Fact]
-    public void Hiding_a_prefix_is_taken_back_with_its_transaction()
+    public void Hiding_a_prefix_is_rolled_back_with_its_transaction()
     {
         Put(_store, "a/1", "v");
         var before = _store.State.Root;

@@ -19,7 +19,7 @@ public sealed class RandomTests
     /// algorithm.
     /// </summary>
     [Fact]
-    public void The_numbers_are_those_of_xoshiro256_from_the_hashed_context()
+    public void The_numbers_match_xoshiro256_seeded_from_the_hashed_context()
     {
         var bytes = new byte[20];
 

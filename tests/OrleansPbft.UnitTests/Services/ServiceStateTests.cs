@@ -10,7 +10,7 @@ public sealed class ServiceStateTests
     public ServiceStateTests() => _state = new(_store);
 
     [Fact]
-    public void A_key_with_half_a_character_is_refused_because_it_would_be_another_key_too() =>
+    public void A_key_with_a_lone_surrogate_is_refused_because_it_would_collide_with_another_key() =>
         Assert.Throws<OperationRejectedException>(() => _state.PutBytes("\U0001F600"[..1], [1]));
 
     /// <summary>An entry must fit into a chunk, so a larger value is split.</summary>

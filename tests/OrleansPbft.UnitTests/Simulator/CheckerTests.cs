@@ -22,7 +22,7 @@ public sealed class CheckerTests
 
     /// <summary>A lagging replica forwards a refused request to a backup, and the faulty primary ignores it.</summary>
     [Fact]
-    public void A_request_that_its_client_no_longer_sends_is_not_owed_progress() =>
+    public void An_abandoned_request_need_not_make_progress() =>
         SimulationRun.Execute(SimulationPlan.Parse("seed=999846833584,requests=7,keep=2+3"));
 
     /// <summary>A replica applies 23 change sets at once, just before the run ends.</summary>
@@ -31,7 +31,7 @@ public sealed class CheckerTests
         SimulationRun.Execute(SimulationPlan.Parse("seed=202205,durable=1"));
 
     [Fact]
-    public void Agreement_fails_when_two_replicas_execute_different_batches_at_one_sequence()
+    public void The_agreement_check_fails_when_two_replicas_execute_different_batches_at_one_sequence()
     {
         var checker = new AgreementChecker(_report);
         checker.Executed(R1, new(1), BatchOf(RequestOf(Id1, "a")));
@@ -45,7 +45,7 @@ public sealed class CheckerTests
     [Theory]
     [InlineData(1)]
     [InlineData(3)]
-    public void Agreement_fails_when_a_replica_repeats_or_skips_a_sequence(long sequence)
+    public void The_agreement_check_fails_when_a_replica_repeats_or_skips_a_sequence(long sequence)
     {
         var checker = new AgreementChecker(_report);
         checker.Executed(R1, new(1), BatchOf());
@@ -64,7 +64,11 @@ public sealed class CheckerTests
     [InlineData(4, -31, false)]
     [InlineData(3, 330, true)]
     [InlineData(3, 331, false)]
-    public void Agreed_time_fails_when_too_few_honest_clocks_are_near_a_timestamp(int honest, int seconds, bool passes)
+    public void The_agreed_time_check_fails_when_too_few_honest_clocks_are_near_a_timestamp(
+        int honest,
+        int seconds,
+        bool passes
+    )
     {
         var clocks = Enumerable.Repeat(new Simulator.Cluster.LoopOptions(), honest).ToArray();
         clocks[1] = new() { ClockOffset = TimeSpan.FromMinutes(5) };
@@ -81,20 +85,20 @@ public sealed class CheckerTests
 
     /// <summary>Replica 3 lies, so two correct ones must have given up the view.</summary>
     [Fact]
-    public void A_replica_that_leaves_a_view_without_company_is_noticed()
+    public void The_synchronization_check_fails_when_a_replica_leaves_a_view_without_a_quorum()
     {
         var checker = new ViewSynchronizationChecker(new(4), static replica => replica.Index != 3);
         JournalRecord givenUp = new(JournalRecordKind.ViewsGivenUp, new(1), default, default, null),
             left = givenUp with { Kind = JournalRecordKind.ViewLeft };
         checker.Writes(R1, givenUp);
 
-        Fails("Company", () => checker.Writes(R1, left));
+        Fails("View synchronization", () => checker.Writes(R1, left));
         checker.Writes(R2, givenUp);
         checker.Writes(R1, left);
     }
 
     [Fact]
-    public void State_fails_when_two_replicas_digest_one_state_differently()
+    public void The_state_check_fails_when_two_replicas_digest_one_state_differently()
     {
         var checker = new StateDigestChecker(_report);
         checker.Digested(R1, new(4), Digest.Of([1]));
@@ -104,7 +108,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Validity_fails_when_something_is_executed_that_nobody_submitted()
+    public void The_validity_check_fails_when_an_operation_is_executed_that_no_client_submitted()
     {
         var checker = new ValidityChecker();
         checker.Submitted(RequestOf(Id1, "a"));
@@ -118,7 +122,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void At_most_once_fails_when_a_replica_applies_an_operation_again()
+    public void The_at_most_once_check_fails_when_a_replica_applies_an_operation_again()
     {
         var checker = new AtMostOnceChecker();
         checker.Applied(R1, Id1, 0, new(3));
@@ -135,7 +139,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Agreement_fails_when_a_replica_restores_a_state_that_nobody_reached()
+    public void The_agreement_check_fails_when_a_replica_restores_a_state_that_no_replica_reached()
     {
         var checker = new AgreementChecker(_report);
         checker.Executed(R1, new(1), BatchOf());
@@ -146,7 +150,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Double_vote_fails_when_a_replica_sends_two_conflicting_messages()
+    public void The_double_vote_check_fails_when_a_replica_sends_two_conflicting_messages()
     {
         var checker = new DoubleVoteChecker(_report);
         checker.Sent(R1, Input.Of(VoteOf("a")));
@@ -170,20 +174,20 @@ public sealed class CheckerTests
     /// checkpoint covers it.
     /// </summary>
     [Fact]
-    public void Vote_account_fails_when_a_view_change_omits_earlier_messages()
+    public void The_vote_check_fails_when_a_view_change_omits_earlier_messages()
     {
         var (d, e) = (Digest.Of(Bytes("d")), Digest.Of(Bytes("e")));
         LogEntry at7 = new(new(7), d, new(0));
         ViewChange whole = new(new(1), Stable(4), [at7], [at7, new(new(8), e, new(0))], R1);
 
         // The prepared set lacks the prepared batch.
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1)));
-        Fails("Vote account", () =>
+        Fails("View change votes", () => Told().Made(R1, new(new(1), Stable(4), [], whole.PrePrepared, R1)));
+        Fails("View change votes", () =>
             Told().Made(R1, new(new(1), Stable(4), [at7 with { Digest = e }], whole.PrePrepared, R1))
         );
         // The pre-prepared set lacks the replica's own proposal.
-        Fails("Vote account", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1)));
-        Fails("Vote account", () =>
+        Fails("View change votes", () => Told().Made(R1, new(new(1), Stable(4), [at7], [at7], R1)));
+        Fails("View change votes", () =>
             Told().Made(R1, new(new(1), Stable(4), [at7], [at7 with { Digest = e }, new(new(8), e, new(0))], R1))
         );
         Told().Made(R1, new(new(1), Stable(8), [], [], R1)); // its stable checkpoint covers everything
@@ -191,9 +195,11 @@ public sealed class CheckerTests
         checker.Made(R1, whole);
         checker.Sent(R1, Input.Of(whole));
         // A vote in a view that it has left.
-        Fails("Vote account", () => checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1))));
+        Fails("View change votes", () =>
+            checker.Sent(R1, Input.Of(new Vote(VotePhase.Prepare, new(0), new(9), d, R1)))
+        );
         // This VIEW-CHANGE has an older stable checkpoint than the previous one.
-        Fails("Vote account", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1)));
+        Fails("View change votes", () => checker.Made(R1, new(new(2), Stable(2), [at7], whole.PrePrepared, R1)));
         checker.Shown(new(new(1), [], new(new(new(6), e), []), R2));
         // The prepared entry may now be omitted, because the NEW-VIEW re-proposed nothing at sequence number 7.
         checker.Made(R1, new(new(2), Stable(4), [], whole.PrePrepared, R1));
@@ -217,7 +223,7 @@ public sealed class CheckerTests
     /// proposed.
     /// </summary>
     [Fact]
-    public void Proof_fails_when_a_replica_could_not_rebuild_what_it_said()
+    public void The_proof_check_fails_when_a_replica_cannot_rebuild_a_state_that_it_reported()
     {
         var accounts = new ViewChangeVotesChecker(_report);
         var checker = new ShadowChecker(
@@ -236,11 +242,11 @@ public sealed class CheckerTests
 
         accounts.Sent(R1, Input.Of(new PrePrepare(new(0), new(9), BatchOf(), R1)));
         accounts.Made(R1, new(new(1), Stable(8), [], [], R1)); // the replica need not know the proposal yet
-        Fails("Vote account", () => accounts.WouldMake(R1, new(new(2), Stable(8), [], [], R1)));
+        Fails("View change votes", () => accounts.WouldMake(R1, new(new(2), Stable(8), [], [], R1)));
     }
 
     [Fact]
-    public void Final_state_fails_when_a_store_lacks_what_was_executed_or_has_it_twice()
+    public void The_final_state_check_fails_when_a_store_lacks_or_repeats_an_executed_operation()
     {
         var increment = new Request(Id1, [KeyValueOperation.Increment("k1", 5)], Bytes("increment"));
         var checker = new FinalStateChecker(
@@ -274,7 +280,7 @@ public sealed class CheckerTests
     private static Vote VoteOf(string digest) => new(VotePhase.Commit, new(0), new(7), Digest.Of(Bytes(digest)), R1);
 
     [Fact]
-    public void Accusation_fails_when_an_honest_replica_is_accused_or_diverges()
+    public void The_accusation_check_fails_when_an_honest_replica_is_accused_or_diverges()
     {
         var checker = new AccusationChecker(replica => replica == R1, _report);
         checker.Accused(R1, new(EvidenceKind.EquivocatingVote, R2, new(0), new(1), default, default));
@@ -286,7 +292,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Bounds_fails_when_a_replica_keeps_more_than_its_options_allow()
+    public void The_bounds_check_fails_when_a_replica_keeps_more_than_its_options_allow()
     {
         var checker = new BoundsChecker(
             new()
@@ -311,7 +317,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Real_time_fails_when_a_later_request_is_executed_earlier()
+    public void The_real_time_check_fails_when_a_later_request_is_executed_earlier()
     {
         var checker = new RealTimeChecker();
         checker.Submitted(Id1);
@@ -323,7 +329,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Replies_fails_when_an_accepted_result_does_not_follow_from_the_order()
+    public void The_reply_check_fails_when_an_accepted_result_does_not_follow_from_the_order()
     {
         var history = History();
 
@@ -335,7 +341,7 @@ public sealed class CheckerTests
     }
 
     [Fact]
-    public void Replies_fails_when_a_refusal_is_not_true()
+    public void The_reply_check_fails_when_a_refusal_is_not_true()
     {
         var history = History();
         Fails("Replies", () => Check(Refusal(Id2, ReplyStatus.SessionExpired), history)); // not yet

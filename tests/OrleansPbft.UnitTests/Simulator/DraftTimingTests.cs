@@ -13,7 +13,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
     public static TheoryData<string> HeldBatches => [.. Enum.GetNames<HeldBatch>()];
 
     [Theory, MemberData(nameof(HeldBatches))]
-    public void A_primary_cannot_keep_a_batch_for_later(string held) =>
+    public void A_primary_cannot_hold_back_a_batch_and_commit_it_later(string held) =>
         ForEachSeed(cluster => new HoldBackAttack(cluster, Enum.Parse<HeldBatch>(held)).Run());
 
     [Theory]
@@ -33,7 +33,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
     [Theory]
     [InlineData(0)]
     [InlineData(400)]
-    public void Skipping_neither_fails_a_sound_call_nor_defers_a_bad_call_for_ever(int overduePerMille)
+    public void Skipping_neither_fails_a_correct_call_nor_defers_a_bad_call_for_ever(int overduePerMille)
     {
         List<BatchOutcome?> outcomes = [];
         ForEachSeed(cluster =>

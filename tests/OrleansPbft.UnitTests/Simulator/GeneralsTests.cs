@@ -53,7 +53,7 @@ public sealed class GeneralsTests
     }
 
     [Fact]
-    public void The_same_seed_is_the_same_council()
+    public void The_same_seed_gives_the_same_run()
     {
         Assert.Equal(Describe(3), Describe(3));
         Assert.NotEqual(Describe(3), Describe(4));
@@ -70,7 +70,7 @@ public sealed class GeneralsTests
     [InlineData(65, 0)]
     [InlineData(4, 4)]
     [InlineData(4, -1)]
-    public void Impossible_councils_are_refused(int generals, int traitors) =>
+    public void Impossible_numbers_of_generals_or_traitors_are_refused(int generals, int traitors) =>
         Assert.Throws<ArgumentException>(() => GeneralsRun.Execute(Orders(generals), traitors, 1));
 
     private static string[] Orders(int generals) =>

@@ -19,7 +19,7 @@ public sealed class HostLoopTests : IDisposable
 
     private readonly VirtualTime _time = new();
     private readonly PlainWire _wire = new(Options);
-    private readonly Clock _clock = new();
+    private readonly TimestampObserver _clock = new();
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedClient _client;
 
@@ -68,7 +68,7 @@ public sealed class HostLoopTests : IDisposable
     /// is the primary.
     /// </summary>
     [Fact]
-    public void Operations_are_told_the_new_time_after_clocks_were_set()
+    public void Operations_get_the_new_time_after_clocks_were_set()
     {
         Put([1]);
         Assert.InRange(_clock.Told.Since(_time.Now), -TimeSpan.FromSeconds(1), TimeSpan.Zero);
@@ -104,7 +104,7 @@ public sealed class HostLoopTests : IDisposable
         while (_time.RunNext(until)) { }
     }
 
-    private sealed class Clock : Observer
+    private sealed class TimestampObserver : Observer
     {
         public Instant Told { get; private set; }
 

@@ -173,7 +173,7 @@ public sealed class LinearizabilityTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void A_long_history_of_many_clients_is_decided_either_way(ulong seed)
+    public void A_long_history_of_many_clients_is_accepted_or_rejected_correctly(ulong seed)
     {
         var random = new Prng(seed);
         var value = 0L;

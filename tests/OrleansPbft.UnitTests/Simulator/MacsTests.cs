@@ -11,7 +11,7 @@ public sealed class MacsTests(ITestOutputHelper output)
     [Theory]
     [InlineData(true, 60)]
     [InlineData(false, 20)]
-    public void Many_seeds_keep_every_property_with_real_authenticates(bool hasMacs, int seeds)
+    public void Many_seeds_keep_every_property_with_real_authentication(bool hasMacs, int seeds)
     {
         var reports = new SimulationReport[seeds];
 
@@ -35,7 +35,7 @@ public sealed class MacsTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public void The_same_seed_is_the_same_run_with_macs_too()
+    public void The_same_seed_gives_the_same_run_with_macs()
     {
         var plan = SimulationPlan.Parse("seed=4,macs=1");
 

@@ -8,7 +8,7 @@ public sealed class PlanTests
     private static CancellationToken Stop => TestContext.Current.CancellationToken;
 
     [Fact]
-    public void A_plan_is_read_back_as_it_was_written()
+    public void A_plan_round_trips()
     {
         var changes = new PlanChanges
         {
@@ -77,8 +77,8 @@ public sealed class PlanTests
 
             Assert.Equal($"{drawn.Options}", $"{changed.Options}");
             Assert.Equal(
-                drawn.Incidents.Select(static one => $"{one}"),
-                changed.Incidents.Select(static one => $"{one}")
+                drawn.Incidents.Select(static incident => $"{incident}"),
+                changed.Incidents.Select(static incident => $"{incident}")
             );
             Assert.Equal(drawn.Faults, changed.Faults);
             Assert.Equal(
@@ -101,7 +101,7 @@ public sealed class PlanTests
     /// requests.
     /// </summary>
     [Fact]
-    public void A_failing_plan_shrinks_to_what_the_failure_needs()
+    public void A_failing_plan_shrinks_to_the_parts_that_cause_the_failure()
     {
         var failing = SimulationPlan.Draw(
             11,
@@ -214,7 +214,7 @@ public sealed class PlanTests
     }
 
     [Fact]
-    public void A_trace_says_what_was_sent_what_arrived_and_what_was_done()
+    public void A_trace_shows_sent_messages_received_messages_and_actions()
     {
         var lines = new List<string>();
         var plan = SimulationPlan.Draw(

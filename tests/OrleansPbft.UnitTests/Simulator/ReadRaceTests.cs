@@ -32,7 +32,7 @@ public sealed class ReadRaceTests
     [Trait("Category", "Nightly")]
     internal void No_read_returns_less_than_was_known_when_it_began(FaultMode mode)
     {
-        var counted = new Counted();
+        var counted = new ReadCounts();
         for (var seed = 1UL; seed <= Seeds; seed++)
             Race(seed, mode, counted);
 
@@ -48,11 +48,11 @@ public sealed class ReadRaceTests
     [Trait("Category", "Long")]
     public void A_Byzantine_replica_that_repeats_the_answers_of_a_lagging_replica_makes_no_read_stale()
     {
-        var counted = new Counted();
+        var counted = new ReadCounts();
         for (var seed = 1UL; seed <= Seeds; seed++)
         {
             Race(seed, FaultMode.None, counted, static cluster =>
-                cluster.Replicas[3].Behaviour = new Parrot(
+                cluster.Replicas[3].Behaviour = new EchoReads(
                     new(new(3), cluster.Options.Cluster, new WireSigner(cluster.Wire, new(3)), new(1)),
                     cluster.Replicas[Laggard]
                 )
@@ -63,7 +63,7 @@ public sealed class ReadRaceTests
         Assert.True(counted.Ordered > Seeds, $"{counted}: nobody ever lagged.");
     }
 
-    private static void Race(ulong seed, FaultMode mode, Counted counted, Action<SimulatedCluster>? corrupt = null)
+    private static void Race(ulong seed, FaultMode mode, ReadCounts counted, Action<SimulatedCluster>? corrupt = null)
     {
         var random = new Prng(seed);
         var time = new VirtualTime();
@@ -140,7 +140,7 @@ public sealed class ReadRaceTests
     }
 
     /// <summary>Answers reads as another replica would at this moment, and claims that nothing is prepared.</summary>
-    private sealed class Parrot(BehaviourContext context, SimulatedReplica other) : Behaviour(context)
+    private sealed class EchoReads(BehaviourContext context, SimulatedReplica other) : Behaviour(context)
     {
         private readonly ArrayBufferWriter<byte> _result = new();
 
@@ -166,7 +166,7 @@ public sealed class ReadRaceTests
         }
     }
 
-    private sealed class Counted
+    private sealed class ReadCounts
     {
         public int Accepted { get; set; }
 
@@ -178,7 +178,7 @@ public sealed class ReadRaceTests
     }
 
     /// <summary>The highest value that any client was told, now and when each read began.</summary>
-    private sealed class History(Counted counted) : Observer
+    private sealed class History(ReadCounts counted) : Observer
     {
         private readonly Dictionary<(ClientId Client, long Number), long> _knownAtBegin = [];
         private long _known;

@@ -18,7 +18,7 @@ public sealed class SlowDiskTests
     public void A_primary_hands_over_only_if_its_disk_is_much_slower(int primaryMs, int backupsMs, bool handsOver)
     {
         var options = new ProtocolOptions { Cluster = new(4), PrimaryTerm = TimeSpan.FromHours(1) };
-        var (time, report, causes) = (new VirtualTime(), new SimulationReport(), new Causes());
+        var (time, report, causes) = (new VirtualTime(), new SimulationReport(), new SuspicionObserver());
         using var cluster = new SimulatedCluster(
             options,
             time,
@@ -44,7 +44,7 @@ public sealed class SlowDiskTests
         Assert.All(cluster.Replicas, replica => Assert.Equal(handsOver ? 1 : 0, replica.Machine.View.Number));
     }
 
-    private sealed class Causes : Observer
+    private sealed class SuspicionObserver : Observer
     {
         public HashSet<SuspicionCause> Seen { get; } = [];
 

@@ -42,7 +42,7 @@ public sealed class SweepTests(ITestOutputHelper output)
     /// <summary>No false alarms: the run fails if a correct replica leaves the first view.</summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void No_single_backup_or_client_has_a_healthy_primary_replaced()
+    public void No_single_backup_or_client_can_get_a_healthy_primary_replaced()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 2;
         Occurrence[] tried =
@@ -53,16 +53,18 @@ public sealed class SweepTests(ITestOutputHelper output)
             Occurrence.LaterViewsClaimed,
         ];
 
-        var total = NewSeeds.Run(output, seeds, new() { IsCalm = true }, report => tried.Any(one => report[one] == 0));
+        var total = NewSeeds.Run(output, seeds, new() { IsCalm = true }, report =>
+            tried.Any(occurrence => report[occurrence] == 0)
+        );
 
-        Assert.All(tried, one => Assert.NotEqual(0, total[one]));
+        Assert.All(tried, occurrence => Assert.NotEqual(0, total[occurrence]));
     }
 
     /// <summary>The same seed gives the same run, event for event, so a printed failure can be replayed.</summary>
     [Theory]
     [InlineData(3)]
     [InlineData(4)]
-    public void The_same_seed_is_the_same_run(ulong seed)
+    public void The_same_seed_gives_the_same_run(ulong seed)
     {
         var first = SimulationRun.Execute(seed);
         var second = SimulationRun.Execute(seed);
@@ -74,7 +76,7 @@ public sealed class SweepTests(ITestOutputHelper output)
     /// <summary>Real signatures differ from run to run, but no event depends on them.</summary>
     [Fact]
     [Trait("Category", "Nightly")]
-    public void The_same_seed_is_the_same_run_with_real_signatures_too()
+    public void The_same_seed_gives_the_same_run_with_real_signatures()
     {
         var seed = Enumerable
             .Range(0, 1000)

@@ -10,7 +10,7 @@ namespace OrleansPbft.Spec.Tests;
 internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<ReplicaId> faulty)
 {
     private readonly List<Action> _actions = [];
-    private readonly Dictionary<ReplicaId, Life> _lives = [];
+    private readonly Dictionary<ReplicaId, Incarnation> _incarnations = [];
     private readonly Dictionary<Digest, string> _names = new() { [BatchEncoding.Null.Digest] = "null" };
     private readonly Dictionary<long, (long Epoch, Digest Batch)> _executed = [];
     private readonly HashSet<long> _endedEpochs = [];
@@ -20,17 +20,17 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
     {
         if (faulty.Contains(id))
             return;
-        var (before, life) = (LifeOf(id), _lives[id] = new(id, epoch) { IsStarting = true });
+        var (before, incarnation) = (IncarnationOf(id), _incarnations[id] = new(id, epoch) { IsStarting = true });
         var h = machine.StableCheckpoint;
         if (epoch > before.Epoch)
         {
-            Add(life, () => $"EnterEpoch({{ epoch: {epoch}, start: {StateAt(h)} }})");
+            Add(incarnation, () => $"EnterEpoch({{ epoch: {epoch}, start: {StateAt(h)} }})");
             return;
         }
 
         TakeBackLost(before, [.. journal], h);
         var findsState = machine.LastExecuted >= h ? "true" : "false";
-        Add(life, () => $"Restart({findsState})");
+        Add(incarnation, () => $"Restart({findsState})");
     }
 
     /// <summary>A replica has handled an input. Its effects follow.</summary>
@@ -38,23 +38,23 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
     {
         if (faulty.Contains(id))
             return;
-        var life = LifeOf(id);
-        life.IsStarting = false;
-        if (input.Kind == InputKind.StateSaved && input.Saved >= life.Unsaved)
+        var incarnation = IncarnationOf(id);
+        incarnation.IsStarting = false;
+        if (input.Kind == InputKind.StateSaved && input.Saved >= incarnation.Unsaved)
         {
-            life.Unsaved = null;
-            Add(life, static () => "SaveState");
+            incarnation.Unsaved = null;
+            Add(incarnation, static () => "SaveState");
         }
         else if (
             input is { Kind: InputKind.NewView, NewView: var late }
             && !(late.View > machine.View)
             && late.Sender == cluster.PrimaryOf(late.View)
             && late.Decision.Equals(ViewChangeDecision.Decide(cluster, late.ViewChanges))
-            && life.Decisions.Add((late.View, late.Decision))
+            && incarnation.Decisions.Add((late.View, late.Decision))
             && !ReferenceEquals(late, ((IReplicaState)machine).LastNewView)
         )
         {
-            Add(life, () => $"LearnDecision({Text(late)})");
+            Add(incarnation, () => $"LearnDecision({Text(late)})");
         }
     }
 
@@ -63,28 +63,28 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
     {
         if (faulty.Contains(id))
             return;
-        var life = LifeOf(id);
+        var incarnation = IncarnationOf(id);
         if (machine.HasEnded)
-            _endedEpochs.Add(life.Epoch);
+            _endedEpochs.Add(incarnation.Epoch);
         switch (effect)
         {
             case { Kind: EffectKind.Persist }:
-                OnPersist(life, effect.Record);
+                OnPersist(incarnation, effect.Record);
                 break;
             case { Kind: EffectKind.Broadcast, IsVote: true, Vote: { Phase: VotePhase.Commit } vote }:
-                Add(life, () => $"SendCommit({Text(new LogEntry(vote.Sequence, vote.Digest, vote.View))})");
+                Add(incarnation, () => $"SendCommit({Text(new LogEntry(vote.Sequence, vote.Digest, vote.View))})");
                 break;
             case { Kind: EffectKind.Broadcast, IsVote: false, Message: Checkpoint own }:
-                Add(life, () => $"SignCheckpoint({own.Sequence.Value})");
+                Add(incarnation, () => $"SignCheckpoint({own.Sequence.Value})");
                 break;
             case { Kind: EffectKind.Report, Event: { Kind: ProtocolEventKind.Executed } what }:
-                _executed.TryAdd(what.Sequence.Value, (life.Epoch, what.Digest));
-                if (!life.IsStarting) // the model's restart includes this
-                    Add(life, () => $"Execute({{ n: {what.Sequence.Value}, batch: {Text(what.Digest)} }})");
+                _executed.TryAdd(what.Sequence.Value, (incarnation.Epoch, what.Digest));
+                if (!incarnation.IsStarting) // the model's restart includes this
+                    Add(incarnation, () => $"Execute({{ n: {what.Sequence.Value}, batch: {Text(what.Digest)} }})");
                 break;
         }
 
-        life.JustReported = effect.Kind == EffectKind.Report ? effect.Event.Kind : ProtocolEventKind.None;
+        incarnation.JustReported = effect.Kind == EffectKind.Report ? effect.Event.Kind : ProtocolEventKind.None;
     }
 
     /// <summary>The run as actions of spec/recorded.qnt, one on each line.</summary>
@@ -92,19 +92,19 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
     {
         foreach (
             var epoch in _executed
-                .Where(one => _endedEpochs.Contains(one.Value.Epoch))
-                .GroupBy(static one => one.Value.Epoch)
+                .Where(entry => _endedEpochs.Contains(entry.Value.Epoch))
+                .GroupBy(static entry => entry.Value.Epoch)
         )
-            _names[epoch.MaxBy(static one => one.Key).Value.Batch] = "end";
+            _names[epoch.MaxBy(static entry => entry.Key).Value.Batch] = "end";
         return _actions
             .Select(static action => $"take({action.By.Id.Index}, {action.Text()})")
             .Prepend($"begin({SetOf(faulty.Select(static id => $"{id.Index}"))})");
     }
 
-    private void OnPersist(Life life, JournalRecord record)
+    private void OnPersist(Incarnation incarnation, JournalRecord record)
     {
         var entry = new LogEntry(record.Sequence, record.Digest, record.View);
-        Func<string>? text = (record.Kind, life.JustReported) switch
+        Func<string>? text = (record.Kind, incarnation.JustReported) switch
         {
             (JournalRecordKind.PrePrepared, ProtocolEventKind.Proposed) => () => $"Propose({Text(entry)})",
             (JournalRecordKind.PrePrepared, ProtocolEventKind.PrePrepared) => () => $"Accept({Text(entry)})",
@@ -116,19 +116,19 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
             _ => null,
         };
         if (text is not null)
-            _actions.Add(new(life, text, record));
+            _actions.Add(new(incarnation, text, record));
         if (record.Kind != JournalRecordKind.StateFetched)
             return;
-        life.Unsaved = record.Sequence;
-        Add(life, static () => "FetchState");
+        incarnation.Unsaved = record.Sequence;
+        Add(incarnation, static () => "FetchState");
     }
 
-    private void TakeBackLost(Life life, JournalRecord[] journal, SequenceNumber stable)
+    private void TakeBackLost(Incarnation incarnation, JournalRecord[] journal, SequenceNumber stable)
     {
         var isAfterLoss = false;
         _actions.RemoveAll(action =>
         {
-            if (action.By != life)
+            if (action.By != incarnation)
                 return false;
             return isAfterLoss |= action.Record is { } record && !Has(record);
         });
@@ -136,20 +136,24 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
         // A journal may drop what a checkpoint or a later view has replaced.
         bool Has(JournalRecord record) =>
             record.Kind is JournalRecordKind.ViewLeft or JournalRecordKind.ViewEntered
-                ? journal.Any(one => (one.Kind == record.Kind || one.Subject is NewView) && one.View >= record.View)
-                : record.Sequence <= stable || journal.Any(one => one with { Subject = record.Subject } == record);
+                ? journal.Any(stored =>
+                    (stored.Kind == record.Kind || stored.Subject is NewView) && stored.View >= record.View
+                )
+                : record.Sequence <= stable
+                    || journal.Any(stored => stored with { Subject = record.Subject } == record);
     }
 
-    private Life LifeOf(ReplicaId id) => _lives.TryGetValue(id, out var life) ? life : _lives[id] = new(id, 0);
+    private Incarnation IncarnationOf(ReplicaId id) =>
+        _incarnations.TryGetValue(id, out var incarnation) ? incarnation : _incarnations[id] = new(id, 0);
 
-    private void Add(Life life, Func<string> text) => _actions.Add(new(life, text));
+    private void Add(Incarnation incarnation, Func<string> text) => _actions.Add(new(incarnation, text));
 
     /// <summary>The numbers that the end of an epoch skips have the null batch.</summary>
     private string StateAt(SequenceNumber sequence) =>
         ListOf(
             Enumerable
                 .Range(1, (int)sequence.Value)
-                .Select(n => _executed.TryGetValue(n, out var one) ? one.Batch : BatchEncoding.Null.Digest)
+                .Select(n => _executed.TryGetValue(n, out var executed) ? executed.Batch : BatchEncoding.Null.Digest)
         );
 
     private string ListOf(IEnumerable<Digest> batches) => $"[{string.Join(", ", batches.Select(Text))}]";
@@ -161,21 +165,21 @@ internal sealed class ActionRecorder(ClusterSize cluster, IReadOnlyCollection<Re
     private string Text(LogEntry entry) =>
         $"{{ view: {entry.View.Number}, n: {entry.Sequence.Value}, batch: {Text(entry.Digest)} }}";
 
-    private string Text(ViewChange one) =>
-        $"{{ sender: {one.Sender.Index}, view: {one.View.Number}, stable: {StateAt(one.StableCheckpoint)}, "
-        + $"p: {SetOf(one.Prepared.Select(Text))}, q: {SetOf(one.PrePrepared.Select(Text))} }}";
+    private string Text(ViewChange message) =>
+        $"{{ sender: {message.Sender.Index}, view: {message.View.Number}, stable: {StateAt(message.StableCheckpoint)}, "
+        + $"p: {SetOf(message.Prepared.Select(Text))}, q: {SetOf(message.PrePrepared.Select(Text))} }}";
 
-    private string Text(NewView one) =>
-        $"{{ viewChanges: {SetOf(one.ViewChanges.Select(Text))}, decision: {{ view: {one.View.Number}, "
-        + $"start: {one.Decision.Start.Sequence.Value}, reproposals: {ListOf(one.Decision.Reproposals)} }} }}";
+    private string Text(NewView message) =>
+        $"{{ viewChanges: {SetOf(message.ViewChanges.Select(Text))}, decision: {{ view: {message.View.Number}, "
+        + $"start: {message.Decision.Start.Sequence.Value}, reproposals: {ListOf(message.Decision.Reproposals)} }} }}";
 
     /// <summary>
     /// A recorded action. Its text is produced at the end of the run, when it is known which batches ended an epoch.
     /// </summary>
-    private sealed record Action(Life By, Func<string> Text, JournalRecord? Record = null);
+    private sealed record Action(Incarnation By, Func<string> Text, JournalRecord? Record = null);
 
     /// <summary>A replica, from one start to the next.</summary>
-    private sealed class Life(ReplicaId id, long epoch)
+    private sealed class Incarnation(ReplicaId id, long epoch)
     {
         public ReplicaId Id => id;
 

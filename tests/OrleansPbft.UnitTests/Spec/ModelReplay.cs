@@ -65,8 +65,8 @@ internal sealed class ModelReplay
                 Step(member, Input.Of(new FetchedBatch(committed.Sequence, committed.Batch, member.Others.First())));
                 break;
             case "Checkpoints":
-                foreach (var one in CertificateOf(member, input.As<string[]>().Length).Checkpoints)
-                    Step(member, Input.Of(one)); // a replica ignores its own message
+                foreach (var checkpoint in CertificateOf(member, input.As<string[]>().Length).Checkpoints)
+                    Step(member, Input.Of(checkpoint)); // a replica ignores its own message
                 break;
             case "Certificate":
                 var certificate = CertificateOf(member, input.As<string[]>().Length);
@@ -85,8 +85,8 @@ internal sealed class ModelReplay
                     Step(member, Input.Of(new Suspect(new(input.As<long>() - 1), other) { IsFinal = true }));
                 break;
             case "ViewChanges":
-                foreach (var one in input.As<ModelTrace.ViewChange[]>())
-                    Step(member, Input.Of(ViewChangeOf(member, one))); // a replica ignores its own message
+                foreach (var viewChange in input.As<ModelTrace.ViewChange[]>())
+                    Step(member, Input.Of(ViewChangeOf(member, viewChange))); // a replica ignores its own message
                 GiveMissingBatches(member);
                 break;
             case "NewViewArrives":
@@ -282,7 +282,7 @@ internal sealed class ModelReplay
         var signed = Enumerable
             .Range(0, Replicas)
             .Select(sender => new Checkpoint(id.Sequence, id.Digest, new(sender)))
-            .Where(one => IsSigned(member, one, one.Equals));
+            .Where(checkpoint => IsSigned(member, checkpoint, checkpoint.Equals));
         return new(id, [.. signed]);
     }
 
@@ -302,8 +302,8 @@ internal sealed class ModelReplay
         ImmutableArray<LogEntry> Entries(ModelTrace.Entry[] entries) =>
             [
                 .. entries
-                    .Select(one => new LogEntry(new(one.N), BatchOf(member, one.Batch).Digest, new(one.View)))
-                    .OrderBy(static one => (one.Sequence, one.Digest)),
+                    .Select(entry => new LogEntry(new(entry.N), BatchOf(member, entry.Batch).Digest, new(entry.View)))
+                    .OrderBy(static entry => (entry.Sequence, entry.Digest)),
             ];
     }
 
@@ -312,12 +312,16 @@ internal sealed class ModelReplay
         var (view, start, reproposals) = model.Decision;
         var message = new NewView(
             new(view),
-            [.. model.ViewChanges.OrderBy(static one => one.Sender).Select(one => ViewChangeOf(member, one))],
+            [
+                .. model
+                    .ViewChanges.OrderBy(static viewChange => viewChange.Sender)
+                    .Select(viewChange => ViewChangeOf(member, viewChange)),
+            ],
             new(CertificateOf(member, start).Id, [.. reproposals.Select(name => BatchOf(member, name).Digest)]),
             PrimaryOf(view)
         );
         Assert.True(
-            IsSigned(member, message, one => one.View == message.View && one.Decision.Equals(message.Decision)),
+            IsSigned(member, message, sent => sent.View == message.View && sent.Decision.Equals(message.Decision)),
             $"The core has not sent {message}."
         );
         return message;
@@ -326,7 +330,7 @@ internal sealed class ModelReplay
     private bool IsSigned<T>(Member receiver, T message, Func<T, bool> isEqual)
         where T : IPeerMessage =>
         _faulty.Contains(message.Sender.Index)
-        || _messages.Exists(sent => sent.Epoch == receiver.Epoch && sent.Message is T one && isEqual(one));
+        || _messages.Exists(sent => sent.Epoch == receiver.Epoch && sent.Message is T typed && isEqual(typed));
 
     /// <summary>A correct replica, from one start to the next.</summary>
     private sealed record Member(int Id, int Epoch, ReplicaUnderTest Core, EpochCounter Counter)
@@ -336,7 +340,7 @@ internal sealed class ModelReplay
         public List<JournalRecord> Journal => Core.Journal;
 
         public IEnumerable<ReplicaId> Others =>
-            Enumerable.Range(0, Replicas).Where(one => one != Id).Select(static one => new ReplicaId(one));
+            Enumerable.Range(0, Replicas).Where(index => index != Id).Select(static index => new ReplicaId(index));
 
         /// <summary>Its FETCH-CHUNKS that are not answered yet.</summary>
         public Queue<(ReplicaId Donor, FetchChunks Fetch)> Fetches { get; } = [];

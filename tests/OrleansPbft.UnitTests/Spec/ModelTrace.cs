@@ -58,6 +58,6 @@ internal sealed record ModelTrace(int[] Faulty, ModelTrace.Step[] Steps)
             + $"committed {Sorted(Committed)}";
 
         private static string Sorted<T>(T[] set) =>
-            $"[{string.Join(", ", set.Select(static one => $"{one}").Order(StringComparer.Ordinal))}]";
+            $"[{string.Join(", ", set.Select(static item => $"{item}").Order(StringComparer.Ordinal))}]";
     }
 }

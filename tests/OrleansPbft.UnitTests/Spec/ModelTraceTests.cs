@@ -14,7 +14,7 @@ public sealed class ModelTraceTests
     );
 
     [Fact]
-    public void The_core_has_the_projection_of_the_model_after_each_input() => Assert.All(Files, ModelReplay.Run);
+    public void The_core_matches_the_model_after_each_input() => Assert.All(Files, ModelReplay.Run);
 
     [Fact]
     public void The_traces_have_every_kind_of_input()

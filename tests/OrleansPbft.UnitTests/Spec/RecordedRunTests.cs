@@ -36,7 +36,7 @@ public sealed class RecordedRunTests
                     LogWindow = 2 * CheckpointInterval,
                     Pipeline = Math.Min(drawn.Options.Pipeline, 2 * CheckpointInterval),
                 },
-                Incidents = [.. drawn.Incidents.Where(static one => one.Incident is not RowsSpoiled)],
+                Incidents = [.. drawn.Incidents.Where(static entry => entry.Incident is not RowsSpoiled)],
             };
             SimulationRun.Execute(plan, observer: record([.. plan.Faults.Keys]));
         });

@@ -30,7 +30,7 @@ public sealed class BufferedStateStorageTests
     }
 
     [Fact]
-    public void A_reader_shows_its_own_moment_until_it_is_no_longer_retained()
+    public void A_reader_keeps_its_snapshot_until_it_is_no_longer_retained()
     {
         using var storage = new BufferedStateStorage(_disk.CreateEngine());
         List<IRowReader> readers = [];
@@ -50,7 +50,7 @@ public sealed class BufferedStateStorageTests
     }
 
     [Fact]
-    public void A_flush_does_not_write_what_still_waits_for_its_certificate()
+    public void A_flush_does_not_write_rows_that_await_their_certificate()
     {
         using var storage = new BufferedStateStorage(_disk.CreateEngine());
         storage.Write(new WriteBatch(0, [new([1], 1, [])]));

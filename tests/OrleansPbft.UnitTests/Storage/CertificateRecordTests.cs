@@ -33,11 +33,11 @@ public sealed class CertificateRecordTests
                 new(JournalRecordKind.ViewEntered, new(4), certificate.Sequence, certificate.Digest, newView)
             );
 
-        var read = Open(storage.AfterKill()).Records.Select(static one => (IPeerMessage)one.Subject!).ToArray();
+        var read = Open(storage.AfterKill()).Records.Select(static record => (IPeerMessage)record.Subject!).ToArray();
 
         Assert.Equal(
             [MessageKind.StableCheckpoint, MessageKind.ViewChange, MessageKind.NewView],
-            read.Select(static one => one.Kind)
+            read.Select(static peerMessage => peerMessage.Kind)
         );
         Assert.All(read, message =>
             Assert.Equal(RejectReason.None, keys.Verifier().TryVerify(keys.Signer(new(0)).Sign(message), out _))
@@ -52,21 +52,24 @@ public sealed class CertificateRecordTests
     {
         var cluster = Run(batches: 4);
         var records = cluster.Records[0];
-        var certified = records.Single(static one => one.Kind == JournalRecordKind.Certificate);
+        var certified = records.Single(static record => record.Kind == JournalRecordKind.Certificate);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options()).Journal;
         journal.Save([
-            .. records.Where(static one => one.Kind != JournalRecordKind.StableState),
+            .. records.Where(static record => record.Kind != JournalRecordKind.StableState),
             .. Enumerable.Range(0, 200).Select(static _ => Make.Prepared(1)),
         ]);
 
-        journal.SaveEach([records.Single(static one => one.Kind == JournalRecordKind.StableState), Make.Prepared(1)]);
+        journal.SaveEach([
+            records.Single(static record => record.Kind == JournalRecordKind.StableState),
+            Make.Prepared(1),
+        ]);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         var read = Disk.Reread(ref storage);
         Assert.Equal(
             Make.Describe(certified),
-            Make.Describe(Assert.Single(read, static one => one.Kind == JournalRecordKind.Certificate))
+            Make.Describe(Assert.Single(read, static record => record.Kind == JournalRecordKind.Certificate))
         );
         Assert.Equal(
             cluster.Members[0].Replica.Snapshot(),
@@ -85,13 +88,13 @@ public sealed class CertificateRecordTests
         var options = Disk.Options(segmentBytes: 64 << 10);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, options, 3).Journal;
-        journal.SaveEach(records.Where(static one => one.Sequence.Value <= 4)); // the state at 4 is stable and saved
+        journal.SaveEach(records.Where(static record => record.Sequence.Value <= 4)); // the state at 4 is stable and saved
 
         Assert.Equal(8, Restart(NewView(view: 1, 8, 8, 4)));
         Assert.Equal(8, Restart(NewView(view: 2, 4, 4, 4)));
         Assert.Equal(8, Restart());
 
-        var fetched = records.First(static one => one.Sequence.Value == 8 && one.Subject is StateSnapshot) with
+        var fetched = records.First(static record => record.Sequence.Value == 8 && record.Subject is StateSnapshot) with
         {
             Kind = JournalRecordKind.StateFetched,
         };
@@ -113,9 +116,9 @@ public sealed class CertificateRecordTests
         CheckpointCertificate CertificateOf(int replica, long n) =>
             cluster
                 .Records[replica]
-                .Select(static one => one.Subject)
+                .Select(static record => record.Subject)
                 .OfType<StableCheckpoint>()
-                .Single(one => one.Certificate.Sequence.Value == n)
+                .Single(checkpoint => checkpoint.Certificate.Sequence.Value == n)
                 .Certificate;
 
         long Restart(NewView? received = null)

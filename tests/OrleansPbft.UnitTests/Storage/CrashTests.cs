@@ -18,7 +18,7 @@ public sealed class CrashTests
 
     private static readonly (SequenceNumber Sequence, string Text)[] Described =
     [
-        .. Script.Select(static one => (one.Sequence, Make.Describe(WithoutState(one)))),
+        .. Script.Select(static record => (record.Sequence, Make.Describe(WithoutState(record)))),
     ];
 
     [Fact]
@@ -159,19 +159,19 @@ public sealed class CrashTests
             ? state.Sequence
             : SequenceNumber.Zero;
         var (certified, after) = (
-            read.LastOrDefault(static one => one.Kind == JournalRecordKind.Certificate),
+            read.LastOrDefault(static record => record.Kind == JournalRecordKind.Certificate),
             read.Skip(snapshot > SequenceNumber.Zero ? 1 : 0)
         );
         Assert.True(certified.Sequence >= snapshot, $"{when}: the state at {snapshot} has no certificate.");
         var described = after
-            .Where(one => one.Kind != JournalRecordKind.Certificate || one.Sequence > snapshot)
+            .Where(record => record.Kind != JournalRecordKind.Certificate || record.Sequence > snapshot)
             .Described()
             .ToArray();
         for (var length = Script.Length; length >= confirmed; length--)
         {
             if (
                 described.SequenceEqual(
-                    Described.Take(length).Where(one => one.Sequence > snapshot).Select(static one => one.Text)
+                    Described.Take(length).Where(entry => entry.Sequence > snapshot).Select(static entry => entry.Text)
                 )
             )
                 return length;

@@ -32,7 +32,7 @@ public sealed class DamageTests
         Assert.Contains("StableState", intact[0], StringComparison.Ordinal);
         var used = new JournalInspector(storage)
             .Inspect()
-            .Segments.ToDictionary(static one => one.File, static one => one.UsedBytes);
+            .Segments.ToDictionary(static segment => segment.File, static segment => segment.UsedBytes);
         var (found, cut, harmless) = (0, 0, 0);
         foreach (var name in storage.List().Where(static name => name.EndsWith(".segment", StringComparison.Ordinal)))
         {
@@ -214,7 +214,7 @@ public sealed class DamageTests
     [InlineData(nameof(CrashOutcome.Torn))]
     [InlineData(nameof(CrashOutcome.NamesOnly))]
     [InlineData(nameof(CrashOutcome.Killed))]
-    public void After_a_crash_at_the_start_of_a_segment_the_journal_opens_and_misses_that_segment(string outcome)
+    public void After_a_crash_at_the_start_of_a_segment_the_journal_opens_and_detects_a_later_loss_of_it(string outcome)
     {
         var large = Make.PrePrepared(Make.PrePrepare(2, Make.Put(1, "key", valueBytes: 5000)));
         var (unsealed, isDone) = (0, false);
@@ -312,7 +312,7 @@ public sealed class DamageTests
     /// missing. The message must name the damage.
     /// </summary>
     [Fact]
-    public void The_error_names_the_damaged_file_and_not_one_that_only_seems_missing()
+    public void The_error_names_the_damaged_file_and_not_a_file_that_only_seems_missing()
     {
         var storage = WithSnapshot(out _, requests: 60);
         var segments = storage

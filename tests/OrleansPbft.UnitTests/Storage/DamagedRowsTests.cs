@@ -19,7 +19,7 @@ public sealed class DamagedRowsTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void Only_sound_rows_replace_records(bool isDamaged)
+    public void Only_intact_rows_replace_records(bool isDamaged)
     {
         var opened = Disk.Open(_disk);
         if (isDamaged)
@@ -31,7 +31,7 @@ public sealed class DamagedRowsTests
     }
 
     [Fact]
-    public void A_crash_does_not_make_doubted_rows_verified_again()
+    public void Invalidated_rows_stay_unverified_after_a_crash()
     {
         var opened = Disk.Open(_disk);
         opened.Journal.SaveEach(_cluster.Records[0]);
@@ -48,7 +48,7 @@ public sealed class DamagedRowsTests
     }
 
     [Fact]
-    public void A_salvage_that_a_repair_has_not_seen_counts_as_new_damage()
+    public void A_salvage_unknown_to_a_repair_counts_as_new_damage()
     {
         var opened = Disk.Open(_disk);
         opened.Journal.SaveEach(_cluster.Records[0]);

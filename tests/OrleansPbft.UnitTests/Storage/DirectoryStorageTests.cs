@@ -107,7 +107,7 @@ public sealed class DirectoryStorageTests : IDisposable
     }
 
     [Fact]
-    public void Directory_storage_does_what_a_journal_relies_on()
+    public void Directory_storage_meets_the_needs_of_a_journal()
     {
         var storage = new DirectoryStorage(Path);
         Assert.Empty(storage.List());

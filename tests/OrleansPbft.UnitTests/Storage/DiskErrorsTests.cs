@@ -11,7 +11,12 @@ public sealed class DiskErrorsTests
     [InlineData(117, 5, 1392, typeof(InvalidDataException))] // a corrupt file system
     [InlineData(24, 24, 4, typeof(IOException))] // too many open files
     [InlineData(13, 13, 5, typeof(IOException))] // no permission
-    public void An_error_is_recognized_in_the_words_of_this_system(int linux, int mac, int windows, Type expected)
+    public void A_disk_error_is_classified_by_the_error_text_of_this_operating_system(
+        int linux,
+        int mac,
+        int windows,
+        Type expected
+    )
     {
         var code =
             OperatingSystem.IsWindows() ? windows

@@ -45,7 +45,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void The_first_copy_and_the_latest_one_are_kept()
+    public void The_first_and_the_latest_copy_are_kept()
     {
         var journal = Disk.Open(_storage).Journal;
 
@@ -62,7 +62,7 @@ public sealed class DivergenceTests
     }
 
     [Fact]
-    public void Without_room_for_the_copy_nothing_that_follows_is_written()
+    public void Nothing_more_is_written_while_the_copy_does_not_fit_on_the_disk()
     {
         var journal = Disk.Open(_storage).Journal;
         journal.Save(Make.Prepared(1));

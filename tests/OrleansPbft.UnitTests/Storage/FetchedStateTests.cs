@@ -51,7 +51,7 @@ public sealed class FetchedStateTests
 
                 JournalRecord[] read = [.. Disk.Open(storage.AfterCrash(new((ulong)crashAt), outcome)).Records];
 
-                var state = read.FirstOrDefault(static one => one.Kind == JournalRecordKind.StableState);
+                var state = read.FirstOrDefault(static record => record.Kind == JournalRecordKind.StableState);
                 Assert.True(
                     state.Sequence.Value >= kept,
                     $"crash at {crashAt}: n = {kept} was said to be kept, and {state.Sequence} is"
@@ -113,7 +113,7 @@ public sealed class FetchedStateTests
                 (JournalRecordKind.Certificate, 16),
                 (JournalRecordKind.Prepared, 17),
             ],
-            read.Select(static one => (one.Kind, one.Sequence.Value))
+            read.Select(static record => (record.Kind, record.Sequence.Value))
         );
         Assert.Equal(
             Make.Describe(Fetch(Fetched) with { Kind = JournalRecordKind.StableState }),
@@ -132,12 +132,12 @@ public sealed class FetchedStateTests
     {
         JournalRecord[] script =
         [
-            .. Solo.Where(static one => one.Sequence.Value <= 6),
+            .. Solo.Where(static record => record.Sequence.Value <= 6),
             Certificate(8),
             Fetch(8),
             Certificate(12),
             Fetch(12),
-            .. Solo.Where(static one => one.Sequence.Value is > 12 and < 16),
+            .. Solo.Where(static record => record.Sequence.Value is > 12 and < 16),
         ];
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var whole = new SimulatedStorage();
@@ -217,13 +217,19 @@ public sealed class FetchedStateTests
     [Fact]
     public void A_batch_recorded_only_with_its_commit_is_recovered_without_a_snapshot()
     {
-        var proposals = Solo.Where(static one => one.Kind == JournalRecordKind.PrePrepared)
-            .ToDictionary(static one => one.Sequence, static one => one.Subject);
-        var records = Solo.Where(static one =>
-                one.Kind is JournalRecordKind.Committed or JournalRecordKind.StableState && one.Sequence.Value <= 8
+        var proposals = Solo.Where(static record => record.Kind == JournalRecordKind.PrePrepared)
+            .ToDictionary(static record => record.Sequence, static record => record.Subject);
+        var records = Solo.Where(static record =>
+                record.Kind is JournalRecordKind.Committed or JournalRecordKind.StableState
+                && record.Sequence.Value <= 8
             )
-            .Select(one =>
-                one.Kind == JournalRecordKind.Committed ? one with { Subject = proposals[one.Sequence] } : one
+            .Select(record =>
+                record.Kind == JournalRecordKind.Committed
+                    ? record with
+                    {
+                        Subject = proposals[record.Sequence],
+                    }
+                    : record
             )
             .ToArray();
         var options = Disk.Options(segmentBytes: 64 << 10, snapshotLogBytes: long.MaxValue);
@@ -236,12 +242,14 @@ public sealed class FetchedStateTests
 
         Assert.Equal(0, again.Journal.Statistics.SnapshotsWritten);
         Assert.Equal(0, Disk.SavedIn(storage));
-        Assert.Contains(new JournalInspector(storage).Records(), static one =>
-            one.Detail.StartsWith("with its batch: 1 requests", StringComparison.Ordinal)
+        Assert.Contains(new JournalInspector(storage).Records(), static record =>
+            record.Detail.StartsWith("with its batch: 1 requests", StringComparison.Ordinal)
         );
         Assert.Equal(
-            records.Where(static one => one.Kind == JournalRecordKind.Committed).Described(),
-            Disk.Reread(ref storage, options).Where(static one => one.Kind == JournalRecordKind.Committed).Described()
+            records.Where(static record => record.Kind == JournalRecordKind.Committed).Described(),
+            Disk.Reread(ref storage, options)
+                .Where(static record => record.Kind == JournalRecordKind.Committed)
+                .Described()
         );
     }
 
@@ -290,16 +298,17 @@ public sealed class FetchedStateTests
 
     private static SequenceNumber StableIn(IEnumerable<JournalRecord> records) =>
         records
-            .Where(static one => one.Kind == JournalRecordKind.Certificate)
-            .Select(static one => one.Sequence)
+            .Where(static record => record.Kind == JournalRecordKind.Certificate)
+            .Select(static record => record.Sequence)
             .DefaultIfEmpty()
             .Max();
 
     private static List<string> VotesAbove(SequenceNumber window, IEnumerable<JournalRecord> records) =>
         [
             .. records
-                .Where(one =>
-                    one.Sequence > window && one.Kind is JournalRecordKind.Prepared or JournalRecordKind.PrePrepared
+                .Where(record =>
+                    record.Sequence > window
+                    && record.Kind is JournalRecordKind.Prepared or JournalRecordKind.PrePrepared
                 )
                 .Described(),
         ];
@@ -308,10 +317,10 @@ public sealed class FetchedStateTests
         Enumerable.Range(1, 60).Select(view => Make.Prepared(from + (view % (to - from + 1)), view));
 
     private static JournalRecord Certificate(int sequence) =>
-        Solo.First(one => one.Sequence.Value == sequence && one.Kind == JournalRecordKind.Certificate);
+        Solo.First(record => record.Sequence.Value == sequence && record.Kind == JournalRecordKind.Certificate);
 
     private static JournalRecord Fetch(int sequence) =>
-        Solo.First(one => one.Sequence.Value == sequence && one.Subject is StateSnapshot) with
+        Solo.First(record => record.Sequence.Value == sequence && record.Subject is StateSnapshot) with
         {
             Kind = JournalRecordKind.StateFetched,
         };

@@ -63,10 +63,10 @@ public sealed class FormatPageTests
         var report = inspector.Inspect();
         var lines = inspector
             .Records()
-            .Select(static one =>
+            .Select(static record =>
                 string.Create(
                         CultureInfo.InvariantCulture,
-                        $"{one.Number} at {one.Offset}: {one.Kind} {one.View} {one.Sequence} d:{one.Digest} {one.Detail}"
+                        $"{record.Number} at {record.Offset}: {record.Kind} {record.View} {record.Sequence} d:{record.Digest} {record.Detail}"
                     )
                     .TrimEnd()
             );
@@ -76,7 +76,7 @@ public sealed class FormatPageTests
         Assert.Equal(
             // The state covers the other records.
             [JournalRecordKind.StableState, JournalRecordKind.Certificate, JournalRecordKind.ViewLeft],
-            Disk.Open(storage).Records.Select(static one => one.Kind)
+            Disk.Open(storage).Records.Select(static record => record.Kind)
         );
     }
 

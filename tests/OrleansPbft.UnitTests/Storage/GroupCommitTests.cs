@@ -99,7 +99,7 @@ public sealed class GroupCommitTests
         var recovered = await opening;
 
         await flush;
-        var read = recovered.Records.Select(static one => one.Sequence.Value).ToArray();
+        var read = recovered.Records.Select(static record => record.Sequence.Value).ToArray();
         var refusal = await Record.ExceptionAsync(() => late);
         if (refusal is null)
             Assert.Equal([1, 2], read); // it was confirmed, so it is read

@@ -21,7 +21,7 @@ public sealed class JournaledEffectsTests
         Vote();
         var asked = _leaving
             .Buffer.Effects.ToArray()
-            .Select(static one => one.Kind)
+            .Select(static effect => effect.Kind)
             .Where(static kind => kind is not (EffectKind.Persist or EffectKind.WakeAt))
             .ToArray();
         Assert.Contains(EffectKind.Broadcast, asked);

@@ -50,7 +50,7 @@ public sealed class MemberDirectoryTests : IDisposable
     [InlineData("epoch-0/")]
     [InlineData("cluster.json")]
     [InlineData("voting.pem")]
-    public void A_member_that_lacks_files_refuses_to_start_and_goes_on_when_they_are_back(string lost)
+    public void A_member_with_missing_files_refuses_to_start_until_they_are_restored(string lost)
     {
         Vote(Open(Founded));
         Dispose();
@@ -74,7 +74,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_directory_in_place_of_a_lost_one_votes_from_the_epoch_that_has_its_key()
+    public void A_replacement_directory_votes_from_the_epoch_that_has_its_key()
     {
         MemberDirectory.Create(_disk = new(), Key("d/new"));
 
@@ -91,7 +91,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void Only_a_directory_without_a_key_takes_the_place_of_a_lost_one()
+    public void Only_a_directory_without_a_key_can_replace_a_lost_directory()
     {
         var root = Directory.CreateTempSubdirectory("orleanspbft-member-");
         var storage = new DirectoryStorage(Path.Combine(root.FullName, "journal"));
@@ -118,7 +118,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_prepared_key_waits_for_its_epoch_and_then_erases_the_old_one()
+    public void A_prepared_key_waits_for_its_epoch_and_then_erases_the_old_key()
     {
         Open(Founded).PrepareNextKey().Dispose();
         var directory = Open(Founded, newKey: "d/unused");
@@ -134,7 +134,7 @@ public sealed class MemberDirectoryTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_removed_or_superseded_member_erases_its_keys_and_makes_no_new_one(bool isRemoved)
+    public void A_removed_or_superseded_member_erases_its_keys_and_creates_no_new_key(bool isRemoved)
     {
         var directory = Open(Founded, newKey: "d/prepared");
         directory.PrepareNextKey().Dispose();
@@ -261,7 +261,7 @@ public sealed class MemberDirectoryTests : IDisposable
     }
 
     [Fact]
-    public void A_crash_during_the_first_start_costs_no_key() =>
+    public void A_crash_during_the_first_start_loses_no_key() =>
         CrashEverywhere(() => Open(Founded), static after => Assert.Equal(Voting, after.Standing));
 
     [Fact]
@@ -286,7 +286,7 @@ public sealed class MemberDirectoryTests : IDisposable
         [
             .. JournalDirectory
                 .ReadOnly(directory.Journal, new(directory.State))!
-                .Value.Records.Select(static one => one.Kind),
+                .Value.Records.Select(static record => record.Kind),
         ];
 
     private static void Vote(MemberDirectory directory)

@@ -13,7 +13,7 @@ public sealed class NullJournalTests
     /// for.
     /// </summary>
     [Fact]
-    public void A_state_counts_as_kept_at_once()
+    public void A_state_counts_as_saved_at_once()
     {
         var kept = new List<SequenceNumber>();
         _journal.OnStateSaved = kept.Add;

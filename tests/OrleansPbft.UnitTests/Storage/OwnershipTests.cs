@@ -8,7 +8,7 @@ namespace OrleansPbft.Storage.Tests;
 public sealed class OwnershipTests
 {
     [Fact]
-    public void A_second_owner_is_refused_and_told_who_the_first_is()
+    public void A_second_owner_is_refused_with_the_name_of_the_first()
     {
         var storage = new SimulatedStorage();
         using var first = JournalDirectory.Acquire(

@@ -17,7 +17,7 @@ public sealed class RecoveryTests
     [InlineData(0)] // a snapshot at every checkpoint
     [InlineData(9_000, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     [InlineData(long.MaxValue, Traits = ["Category", "Nightly", "Category", "Sweep"])] // only the snapshots that a state transfer needs
-    public void A_replica_recovers_the_same_from_its_journal_as_from_all_its_records(long snapshotLogBytes)
+    public void A_replica_recovers_the_same_state_from_its_journal_as_from_all_its_records(long snapshotLogBytes)
     {
         var options = Disk.Options(snapshotLogBytes: snapshotLogBytes);
         var storages = Enumerable.Range(0, 4).Select(static i => new SimulatedStorage($"disk {i}")).ToArray();
@@ -84,7 +84,7 @@ public sealed class RecoveryTests
             (actual.Replica.View, actual.Replica.IsActive, actual.Replica.StableCheckpoint)
         );
         Assert.Equal(Leave(expected), Leave(actual));
-        var snapshot = read.FirstOrDefault(static one => one.Subject is StateSnapshot).Sequence;
+        var snapshot = read.FirstOrDefault(static record => record.Subject is StateSnapshot).Sequence;
         return isBehind ? -1
             : snapshot < actual.Replica.StableCheckpoint
             && actual.Replica.LastExecuted >= actual.Replica.StableCheckpoint

@@ -54,7 +54,7 @@ public sealed class ReplicaJournalTests
                     or JournalRecordKind.StatesDiffer
             )
                 continue;
-            Assert.Contains(cluster.Records.SelectMany(static one => one), one => one.Kind == kind);
+            Assert.Contains(cluster.Records.SelectMany(static ofReplica => ofReplica), record => record.Kind == kind);
         }
 
         for (var i = 0; i < cluster.Members.Length; i++)
@@ -63,7 +63,7 @@ public sealed class ReplicaJournalTests
             var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue), i).Journal;
             var records = cluster
                 .Records[i]
-                .Where(static one => one.Kind != JournalRecordKind.StateFetched)
+                .Where(static record => record.Kind != JournalRecordKind.StateFetched)
                 .Select(WithoutState)
                 .ToList();
             journal.Save([.. records]);
@@ -78,7 +78,7 @@ public sealed class ReplicaJournalTests
     }
 
     [Fact]
-    public void Records_larger_than_a_segment_get_one_of_their_own()
+    public void A_record_larger_than_a_segment_gets_its_own_segment()
     {
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage).Journal;
@@ -109,7 +109,7 @@ public sealed class ReplicaJournalTests
         var entered = ClusterRuns
             .ThroughViewChanges()
             .Records[2]
-            .Last(static one => one.Kind == JournalRecordKind.ViewEntered);
+            .Last(static record => record.Kind == JournalRecordKind.ViewEntered);
         var storage = new SimulatedStorage();
         var journal = Disk.Open(storage, Disk.Options()).Journal;
         Assert.Equal(JournalRecordKind.StableState, solo.Records[0][^1].Kind);
@@ -117,16 +117,16 @@ public sealed class ReplicaJournalTests
 
         // Fills several segments before the state is written.
         journal.Save([.. solo.Records[0], entered, .. left.Take(200)]);
-        foreach (var one in left.Skip(200))
-            journal.Save(one);
+        foreach (var record in left.Skip(200))
+            journal.Save(record);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
         Assert.Equal(
             ["Certificate", "ViewEntered", "ViewLeft"],
             new JournalInspector(storage)
                 .Records()
-                .TakeWhile(static one => one.IsRepeated)
-                .Select(static one => one.Kind)
+                .TakeWhile(static record => record.IsRepeated)
+                .Select(static record => record.Kind)
         );
         JournalRecord[] read = [.. Disk.Reread(ref storage).Skip(2)]; // after the state and its certificate
         Assert.Equal(Make.Describe(entered), Make.Describe(read[0]));
@@ -150,16 +150,16 @@ public sealed class ReplicaJournalTests
         var left = Enumerable.Range(3, 300).Select(v => Make.Left(v, solo.Records[0])).ToList();
 
         journal.Save([.. solo.Records[0], .. left.Take(200)]);
-        foreach (var one in left.Skip(200))
-            journal.Save(one);
+        foreach (var record in left.Skip(200))
+            journal.Save(record);
 
         Assert.DoesNotContain("0000000001.segment", storage.List());
-        var repeated = new JournalInspector(storage).Records().TakeWhile(static one => one.IsRepeated).ToArray();
-        Assert.Equal(["Certificate", "ViewLeft", "ViewsGivenUp"], repeated.Select(static one => one.Kind));
+        var repeated = new JournalInspector(storage).Records().TakeWhile(static record => record.IsRepeated).ToArray();
+        Assert.Equal(["Certificate", "ViewLeft", "ViewsGivenUp"], repeated.Select(static record => record.Kind));
         var records = Disk.Reread(ref storage);
         Assert.Equal(
             new View(400),
-            Assert.Single(records, static one => one.Kind == JournalRecordKind.ViewsGivenUp).View
+            Assert.Single(records, static record => record.Kind == JournalRecordKind.ViewsGivenUp).View
         );
     }
 

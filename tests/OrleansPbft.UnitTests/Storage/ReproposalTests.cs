@@ -26,7 +26,7 @@ public sealed class ReproposalTests
             journal.Save(appended[^1]);
         }
 
-        Assert.Single(new JournalInspector(storage).Records(), static one => one.Bytes > ValueBytes);
+        Assert.Single(new JournalInspector(storage).Records(), static record => record.Bytes > ValueBytes);
         Assert.Equal(JournalHealth.Sound, new JournalInspector(storage).Inspect().Health);
         Assert.Equal(appended.Described(), Disk.Reread(ref storage).Described());
     }

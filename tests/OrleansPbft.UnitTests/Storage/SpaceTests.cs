@@ -238,7 +238,7 @@ public sealed class SpaceTests
     /// slower one could zero records.
     /// </summary>
     [Fact]
-    public void A_large_record_leaves_the_prepared_segment_to_the_next()
+    public void A_large_record_does_not_use_the_prepared_segment()
     {
         var storage = new GatedStorage();
         var journal = Disk.Open(storage, Disk.Options(snapshotLogBytes: long.MaxValue) with { Inline = false }).Journal;
@@ -291,7 +291,7 @@ public sealed class SpaceTests
         storage.MaxBytes = long.MaxValue;
         for (var i = 11; i <= 20; i++)
             cluster.Submit(Make.Put(i, $"key {i}"));
-        journal.SaveEach(cluster.Records[0].Where(static one => one.Sequence.Value > 11));
+        journal.SaveEach(cluster.Records[0].Where(static record => record.Sequence.Value > 11));
         for (var i = 0; i < 60; i++)
             journal.Save(Make.Prepared(21));
         Assert.True(journal.Statistics.SnapshotsWritten > 0);
@@ -301,7 +301,7 @@ public sealed class SpaceTests
     /// A segment is durable before it gets its name, and the name is durable before a record is confirmed.
     /// </summary>
     [Fact]
-    public void A_segment_is_flushed_before_its_name_and_its_name_before_any_record()
+    public void A_segment_is_flushed_before_its_rename_and_the_rename_before_any_record()
     {
         var storage = new SimulatedStorage();
 

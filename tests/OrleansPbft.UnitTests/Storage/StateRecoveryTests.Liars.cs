@@ -166,7 +166,7 @@ public sealed partial class StateRecoveryTests
     [Theory]
     [InlineData(3)] // committed
     [InlineData(2)] // only prepared, as when the power failed after the replies
-    public void A_liar_does_not_displace_the_batch_of_f_plus_1_journals(int records)
+    public void A_lying_journal_does_not_displace_the_batch_of_f_plus_1_journals(int records)
     {
         JournalRecord[] honest = [.. Committed(1, 5), .. RecordsOf(_proposals[6])[..records]];
         var liar = Journal("d", RecordsOf(Propose(6, Put(60), view: 1000)));
@@ -176,7 +176,7 @@ public sealed partial class StateRecoveryTests
     }
 
     [Fact]
-    public void A_liar_does_not_revive_what_a_correct_replica_prepared_in_an_older_view()
+    public void A_lying_journal_does_not_revive_a_batch_that_was_prepared_in_an_older_view()
     {
         JournalRecord[] newer = [.. Committed(1, 5), .. RecordsOf(Propose(6, Put(6), view: 4))[..2]];
         var older = Propose(6, Put(60));
@@ -192,7 +192,7 @@ public sealed partial class StateRecoveryTests
     }
 
     [Fact]
-    public void A_liar_that_claims_another_members_id_gains_no_vote_and_hides_no_journal()
+    public void A_journal_that_claims_the_id_of_another_member_gains_no_vote_and_hides_no_journal()
     {
         var liar = Journal("a", [.. RecordsOf(Propose(6, Put(60))), .. RecordsOf(Unsigned(7))], folder: "d");
 
@@ -215,7 +215,7 @@ public sealed partial class StateRecoveryTests
     [Theory]
     [InlineData(6, 0)]
     [InlineData(7, 1)] // that batch has ended the epoch
-    public void The_configuration_is_that_of_the_state_at_which_it_stops(long until, long epoch)
+    public void The_recovered_configuration_belongs_to_the_state_at_which_recovery_stops(long until, long epoch)
     {
         Execute(EndOfEpoch());
         var old = Journal("a", Committed(1, 7));

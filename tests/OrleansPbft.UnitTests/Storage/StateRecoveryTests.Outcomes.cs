@@ -16,7 +16,7 @@ public sealed partial class StateRecoveryTests
         string[] journals = [Journal("a", [.. Committed(1, 6), Stable(4)]), Journal("b", Committed(1, 6))];
 
         for (var run = 0; run < 2; run++)
-            Assert.Equal(_states[6].Digest, Run(journals, services: LotteryOf).Digest);
+            Assert.Equal(_states[6].Digest, Run(journals, services: RandomRowServicesOf).Digest);
         AssertReported("No acknowledged call is lost");
         Assert.Null(_leftOut);
     }
@@ -30,7 +30,10 @@ public sealed partial class StateRecoveryTests
         ExecuteEndorsed(batches: 2);
         var liar = Journal("d", RecordsOf(Endorse(signers, endorsedFor)));
 
-        Assert.Equal(_states[2].Digest, Run([Journal("a", Committed(1, 2)), liar], services: LotteryOf).Digest);
+        Assert.Equal(
+            _states[2].Digest,
+            Run([Journal("a", Committed(1, 2)), liar], services: RandomRowServicesOf).Digest
+        );
         AssertReported($"Not executed: batches of {liar} with outcomes");
         Assert.Empty(_leftOut!);
     }
@@ -40,7 +43,7 @@ public sealed partial class StateRecoveryTests
     {
         ExecuteEndorsed(batches: 6);
 
-        var state = Run([Journal("a", Committed(1, 6))], skipped: [3], services: LotteryOf);
+        var state = Run([Journal("a", Committed(1, 6))], skipped: [3], services: RandomRowServicesOf);
 
         Assert.Equal(_states[2].OpenTables()[1].Root, state.OpenTables()[1].Root);
         AssertReported("Lost: the requests for grains from n4 on (3 in all)");
@@ -52,7 +55,7 @@ public sealed partial class StateRecoveryTests
     {
         ExecuteEndorsed(batches: 6);
 
-        Run([Journal("a", [.. Committed(1, 3), .. Committed(5, 6)])], until: 2, services: LotteryOf);
+        Run([Journal("a", [.. Committed(1, 3), .. Committed(5, 6)])], until: 2, services: RandomRowServicesOf);
 
         Assert.Equal([3L, 5, 6], _leftOut!);
     }
@@ -69,13 +72,16 @@ public sealed partial class StateRecoveryTests
         AssertReported($"Split: {journal}");
     }
 
-    private static IReplicatedService[] LotteryOf(ClusterConfiguration epoch) =>
-        [new Lottery(static () => Guid.NewGuid().ToByteArray()), new ConfigurationService(epoch, clients: null)];
+    private static IReplicatedService[] RandomRowServicesOf(ClusterConfiguration epoch) =>
+        [
+            new RandomRowService(static () => Guid.NewGuid().ToByteArray()),
+            new ConfigurationService(epoch, clients: null),
+        ];
 
     /// <summary>Replaces the cluster's history by batches with endorsed outcomes.</summary>
     private void ExecuteEndorsed(int batches)
     {
-        _state = new(Founded.Current.Options, Founded.Id, LotteryOf(Founded.Current));
+        _state = new(Founded.Current.Options, Founded.Id, RandomRowServicesOf(Founded.Current));
         for (var n = 1; n <= batches; n++)
             Execute(Endorse(["a", "b"], endorsedFor: n));
     }

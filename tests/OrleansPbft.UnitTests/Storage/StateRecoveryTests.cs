@@ -65,7 +65,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         );
 
     [Fact]
-    public void Nothing_is_executed_behind_a_gap()
+    public void Nothing_is_executed_after_a_gap()
     {
         string[] journals = [Journal("a", Committed(1, 2)), Journal("b", Committed(4, 6))];
 
@@ -96,7 +96,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     }
 
     [Fact]
-    public void Until_stops_early_also_before_a_newer_backup()
+    public void The_until_option_stops_early_even_before_a_newer_backup()
     {
         Assert.Equal(_states[3].Digest, Run([Journal("a", Committed(1, 6))], Backup(4), until: 3).Digest);
 
@@ -129,7 +129,7 @@ public sealed partial class StateRecoveryTests : IDisposable
         );
 
     [Fact]
-    public void Journals_that_have_committed_different_batches_are_used_only_before_them()
+    public void Journals_with_conflicting_commits_are_usable_only_up_to_the_conflict()
     {
         string[] journals = [Journal("a", Committed(1, 6)), Journal("b", RecordsOf(Propose(3, Put(30))))];
 
@@ -152,7 +152,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void It_continues_into_the_next_epoch(bool hasOldBatches)
+    public void Recovery_continues_into_the_next_epoch(bool hasOldBatches)
     {
         Execute(EndOfEpoch());
         var old = hasOldBatches ? Journal("a", Committed(1, 7)) : null;
@@ -172,7 +172,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     }
 
     [Fact]
-    public void Journals_that_end_with_their_epoch_promise_nothing_about_the_next()
+    public void Journals_that_end_with_their_epoch_report_later_calls_as_possibly_lost()
     {
         Execute(EndOfEpoch());
 
@@ -195,7 +195,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     }
 
     [Fact]
-    public void A_folder_near_a_journal_directory_is_refused_with_the_right_one()
+    public void A_folder_near_a_journal_directory_is_refused_with_the_right_path()
     {
         var journal = Journal("a", Committed(1, 6), folder: Path.Combine("a", ConfigFolder.Journals));
         var member = Path.GetDirectoryName(journal)!;

@@ -2,15 +2,13 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// A key range without live rows, but with deleted rows (tombstones) that a scan would have to step over.
-/// </summary>
+/// <summary>A key range without live rows, but with tombstones that a scan would have to step over.</summary>
 /// <param name="Tombstones">The approximate number of deleted rows.</param>
 internal sealed record EmptyRange(KeyRange Keys, long Tombstones);
 
 /// <summary>The ranges of a table that scans jump over, because all their rows were deleted. Immutable.</summary>
 /// <remarks>
-/// A deleted row stays as a tombstone: in memory until its checkpoint is stored, and then on disk until it is
+/// A deleted row stays as a <em>tombstone</em>: in memory until its checkpoint is stored, and then on disk until it is
 /// compacted. Stepping over tombstones cannot count towards a request's work limit, because that count must be equal at
 /// all replicas, and the number of tombstones is not. So each long run of them is crossed once, and then remembered
 /// here. This is a cache, and changes no result.

@@ -1,9 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The stored rows (key-value entries) as they were at one moment. Any thread may read them.</summary>
+/// <summary>The stored rows as they were at one moment. Any thread may read them.</summary>
 /// <remarks>
-/// A space is a numbered, separately sorted set of keys. The spaces below <see cref="StateHeader.MaxTables"/> are the
-/// state's tables, and <see cref="StateStore"/> uses some higher spaces.
+/// A <em>key space</em> is a numbered, separately sorted set of keys. The spaces below
+/// <see cref="StateHeader.MaxTables"/> are the state's tables, and <see cref="StateStore"/> uses some higher spaces.
 /// </remarks>
 internal interface IRowReader
 {
@@ -51,9 +51,7 @@ internal interface IStateStorage
     /// <summary>
     /// Applies the batches in order, as one atomic write. If a crash loses this write, it loses all later writes too.
     /// </summary>
-    /// <remarks>
-    /// The write may be buffered in memory until the replica's journal (write-ahead log) has been flushed.
-    /// </remarks>
+    /// <remarks>The write may be buffered in memory until the replica's journal has been flushed.</remarks>
     void Write(params IReadOnlyList<WriteBatch> batches);
 
     /// <summary>

@@ -56,7 +56,7 @@ internal sealed class LtHash
     public Digest Checksum => ContentDescriptor.Of(Encoded).Digest;
 
     /// <summary>
-    /// Adds one element: the number of a state's table, followed by the bytes of an entry of that table.
+    /// Adds one element: the number of a state's table, followed by the bytes of a row of that table.
     /// </summary>
     public void Add(byte table, ReadOnlySpan<byte> bytes) => Change(table, bytes, isRemoval: false);
 

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Keeps the state's rows (key-value entries) for a replica that has no disk.</summary>
+/// <summary>Keeps the state's rows for a replica that has no disk.</summary>
 internal sealed class MemoryStateStorage : IStateStorage
 {
     private MemoryRows _rows = MemoryRows.Empty;

@@ -1,8 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers. An
-/// empty range is a run of keys that has only tombstones, the markers of deleted rows.
+/// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers.
 /// </summary>
 /// <param name="onFound">Gets each empty range that is worth remembering.</param>
 internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescending, Action<EmptyRange> onFound)

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// Changes to one space, which is a separately sorted set of keys in the storage. First a key range is cleared, and
-/// then rows (key-value entries) are set or removed.
-/// </summary>
+/// <summary>Changes to one key space. First a key range is cleared, and then rows are set or removed.</summary>
 /// <param name="Rows">In ascending order, each key once.</param>
 internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = null)
 {
@@ -27,7 +24,7 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     /// </summary>
     public bool Compacts { get; init; }
 
-    /// <summary>True to flush this batch to disk right after the next flush of the replica's write-ahead log.</summary>
+    /// <summary>True to flush this batch to disk right after the next flush of the replica's journal.</summary>
     public bool Flushes { get; init; }
 
     /// <summary>

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Replay"/>: keeps a sample of the encoded messages that the replica sends and receives, and
-/// resends them at random.
+/// <see cref="FaultMode.Replay"/>: keeps a sample of the envelopes that the replica sends and receives, and resends
+/// them at random.
 /// </summary>
 internal sealed class Replay(BehaviourContext context) : Behaviour(context)
 {

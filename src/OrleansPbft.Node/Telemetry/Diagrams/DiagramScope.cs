@@ -1,8 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The context of a message sequence diagram: the cluster's size, the replicas whose timelines (recorded message times)
-/// are in this process, and the time of drawing.
+/// The context of a message sequence diagram: the cluster's size, the replicas whose timelines are in this process, and
+/// the time of drawing.
 /// </summary>
 /// <param name="Now">Now, in microseconds since 1970.</param>
 internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now)

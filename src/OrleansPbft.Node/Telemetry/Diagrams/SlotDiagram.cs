@@ -6,8 +6,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Draws one sequence number (a slot) on its way through the three phases, as figure 1 of the PBFT paper does. The
-/// input is each replica's timeline: its record of when it sent and received the slot's messages.
+/// Draws one slot on its way through the three phases, as figure 1 of the PBFT paper does. The input is each replica's
+/// <see cref="SlotTimeline"/>.
 /// </summary>
 internal sealed class SlotDiagram
 {

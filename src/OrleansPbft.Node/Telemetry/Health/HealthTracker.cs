@@ -12,10 +12,7 @@ internal readonly record struct ReplicaProgress(
     Instant AgreedTime
 );
 
-/// <summary>
-/// Derives one replica's health from the HEALTH messages in which its peers periodically report their view, progress,
-/// clock and disk speed (ADR 0051).
-/// </summary>
+/// <summary>Derives one replica's health from the HEALTH messages of its peers (ADR 0051).</summary>
 /// <remarks>
 /// A peer is available if its reports show that it can vote with this replica. A replica is ready if it can vote and
 /// forms a quorum with its available peers. Invariant: while a quorum of correct replicas works, each of them is ready,

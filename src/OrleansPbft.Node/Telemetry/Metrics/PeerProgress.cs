@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Tracks the sequence number that each peer has reached, for metrics. CHECKPOINT and the periodic STATUS message show
-/// what a peer has executed, and COMMIT what it will execute soon.
+/// Tracks the sequence number that each peer has reached, for metrics. CHECKPOINT and STATUS show what a peer has
+/// executed, and COMMIT what it will execute soon.
 /// </summary>
 /// <remarks>One thread writes, and any thread may read.</remarks>
 internal sealed class PeerProgress(int replicas)

@@ -27,7 +27,7 @@ internal sealed record ReplicaGauges(
     long Queued,
     long Outgoing,
     PeerProgress Peers,
-    TimeSpan LongestStep = default
+    TimeSpan LongestIteration = default
 );
 
 /// <summary>
@@ -144,7 +144,7 @@ internal sealed class ReplicaMetrics : IDisposable
             () =>
                 replicas()
                     .Select(static replica => new Measurement<double>(
-                        replica.LongestStep.TotalSeconds,
+                        replica.LongestIteration.TotalSeconds,
                         ReplicaTags[replica.Replica]
                     )),
             "s",

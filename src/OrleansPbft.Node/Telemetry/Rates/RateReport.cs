@@ -30,9 +30,7 @@ internal sealed class RateReport(ReplicaRates[] replicas)
         };
     }
 
-    /// <summary>
-    /// Measures how long recent flushes of the replica's write-ahead log took; null if there were none.
-    /// </summary>
+    /// <summary>Measures how long recent flushes of the replica's journal took; null if there were none.</summary>
     public static LatencyDocument? MeasureFlushes(ReplicaRates replica, Instant now)
     {
         var current = now.Microseconds / SecondUs;

@@ -6,8 +6,8 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Keeps the timelines of one replica. A timeline holds the times of the messages and phases of one recent slot
-/// (sequence number), view change or checkpoint. Spans, metrics and diagrams are made from the timelines.
+/// Keeps the <see cref="Timeline"/>s of one replica's recent slots, view changes and checkpoints. Spans, metrics and
+/// diagrams are made from the timelines.
 /// </summary>
 /// <remarks>
 /// The replica's loop writes the timelines, and the HTTP API reads copies. One lock guards all timelines, and is held
@@ -230,8 +230,8 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>
-    /// Records a stage of a view change: the replica has suspected its view's primary, given up the view (made the
-    /// suspicion final), left the view (sent its VIEW-CHANGE), or entered the next view.
+    /// Records a stage of a view change: the replica has suspected its view's primary, given up the view, left the
+    /// view, or entered the next view.
     /// </summary>
     /// <returns>A copy of the timeline of that view change.</returns>
     public ViewTimeline OnViewChanging(in ProtocolEvent what, Instant now)

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The times of the messages and phases of one sequence number (a slot) at one replica. Until the slot is executed, the
-/// records of a later view replace those of an earlier view.
+/// The times of the messages and phases of one slot at one replica. Until the slot is executed, the records of a later
+/// view replace those of an earlier view.
 /// </summary>
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class SlotTimeline(int replicas) : Timeline

@@ -1,8 +1,8 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// What one replica saw and did for one slot (sequence number), view change or checkpoint. Times are in microseconds
-/// since 1970; 0 means never.
+/// The times of the messages and phases that one replica saw for one slot, view change or checkpoint. Times are in
+/// microseconds since 1970; 0 means never.
 /// </summary>
 internal abstract class Timeline
 {

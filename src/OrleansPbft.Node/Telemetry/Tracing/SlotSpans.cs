@@ -4,8 +4,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Writes the span of each protocol phase of a sequence number (a slot) only after the phase is over. The replica does
-/// other work during a phase, and an open <c>Activity</c> would become the parent of that work's spans.
+/// Writes the span of each protocol phase of a slot only after the phase is over. The replica does other work during a
+/// phase, and an open <c>Activity</c> would become the parent of that work's spans.
 /// </summary>
 internal static class SlotSpans
 {

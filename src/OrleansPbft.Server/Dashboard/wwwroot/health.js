@@ -1,5 +1,5 @@
-// Shows the size of the state, the journals (write-ahead logs), the links (TLS connections to peers) and the client
-// sessions, for an operator who looks for the cause of a problem.
+// Shows the size of the state, the journals, the links and the client sessions, for an operator who looks for the cause
+// of a problem.
 
 import { readIfAny } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
@@ -8,10 +8,7 @@ import { bytes, count, duration } from './format.js';
 export class HealthView {
   #isFederation = false;
 
-  /**
-   * Fetches the figures of the journals and the links. Only a federation, whose replicas run on independent silos, has
-   * links.
-   */
+  /** Fetches the figures of the journals and the links. Only a federation has links. */
   async refresh() {
     const [journals, links] = await Promise.all([readIfAny('/v1/journal'), this.#isFederation ? readIfAny('/v1/links') : null]);
     showJournals(journals);

@@ -1,5 +1,4 @@
-// The panel for the ledger, which is the log of executed operations. It shows the ledger's size, the history of a key
-// of the store (the calls that changed it), and each call's receipt (a quorum's signed proof of the call).
+// The panel for the ledger. It shows the ledger's size, the calls that changed a key of the store, and their receipts.
 
 import { ApiError, read, readText } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';

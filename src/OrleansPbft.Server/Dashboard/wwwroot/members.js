@@ -1,5 +1,4 @@
-// The panel for the cluster's members (the organisations that run its replicas), the open proposals to change the
-// configuration, and the most recent changes. Each change begins a new epoch.
+// The panel for the cluster's members, the open proposals, and the most recent epochs.
 
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';

@@ -10,8 +10,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The WebSocket endpoint for clients outside the process. It authenticates their requests, passes them to the
-/// replicas, and returns the replies.
+/// The <em>client port</em>: the WebSocket endpoint for clients outside the process. It authenticates their requests,
+/// passes them to the replicas, and returns the replies.
 /// </summary>
 /// <remarks>
 /// A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits

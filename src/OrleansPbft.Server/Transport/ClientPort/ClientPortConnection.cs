@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// The WebSocket connection of an outside client. One loop reads and verifies, another sends. A WebSocket message
-/// consists of frames, each with one envelope (an encoded, authenticated request) for one replica.
+/// consists of frames, each with one envelope for one replica.
 /// </summary>
 /// <remarks>
 /// The reading loop verifies each request before it reads on. So a client that sends too fast fills only its own TCP
@@ -88,7 +88,7 @@ internal sealed class ClientPortConnection(
             HoldReplies();
     }
 
-    // A change of the cluster's configuration may allow larger requests than the port was configured for at the start.
+    // A new epoch may allow larger requests than the port was configured for at the start.
     private int MaxMessageBytes => Math.Max(options.MaxMessageBytes, LinkFrame.BytesOf(_limits.MaxRequestBytes));
 
     /// <summary>

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Adds the client port, which is the WebSocket endpoint for outside clients, to a host.</summary>
+/// <summary>Adds the <see cref="ClientPort"/> to a host.</summary>
 internal static class ClientPortExtensions
 {
     /// <summary>

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The metrics of the client port, which is the WebSocket endpoint for outside clients.</summary>
+/// <summary>The metrics of the <see cref="ClientPort"/>.</summary>
 internal sealed class ClientPortMetrics
 {
     private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();

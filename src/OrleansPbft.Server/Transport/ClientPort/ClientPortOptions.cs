@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The limits of the client port, which is the WebSocket endpoint for outside clients. Together they bound how much
-/// memory and time untrusted callers can take from a silo. Operators cannot configure them, but tests lower them.
+/// The limits of the <see cref="ClientPort"/>. Together they bound how much memory and time untrusted callers can take
+/// from a silo. Operators cannot configure them, but tests lower them.
 /// </summary>
 internal sealed class ClientPortOptions
 {
@@ -45,7 +45,7 @@ internal sealed class ClientPortOptions
     /// <summary>How long to wait for the client's answer to a close message.</summary>
     public TimeSpan CloseTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How many invalid envelopes (encoded requests) one connection may send before it is closed.</summary>
+    /// <summary>How many invalid envelopes one connection may send before it is closed.</summary>
     public int MaxRejects { get; set; } = 64;
 
     /// <summary>

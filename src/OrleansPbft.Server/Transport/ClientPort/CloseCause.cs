@@ -35,9 +35,7 @@ internal enum CloseCause
     /// <summary>The silo is stopping.</summary>
     Shutdown,
 
-    /// <summary>
-    /// The cluster's configuration has changed, so the client must reconnect with the new configuration.
-    /// </summary>
+    /// <summary>The epoch has ended, so the client must reconnect in the new epoch.</summary>
     EpochEnded,
 }
 

@@ -4,8 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// What the client port (the WebSocket endpoint for outside clients) needs from its silo to reach the replicas. A
-/// gateway belongs to one epoch, which is a period with a fixed cluster configuration. Thread-safe.
+/// What the client port needs from its silo to reach the replicas. A gateway belongs to one epoch. Thread-safe.
 /// </summary>
 internal interface IClientGateway
 {
@@ -33,8 +32,8 @@ internal interface IClientGateway
     EnvelopeVerifier Verifier { get; }
 
     /// <summary>
-    /// Returns the verifier for envelopes (encoded messages) to one replica. The verifier can check MACs only if that
-    /// replica runs in this process.
+    /// Returns the verifier for envelopes to one replica. The verifier can check MACs only if that replica runs in this
+    /// process.
     /// </summary>
     EnvelopeVerifier VerifierOf(ReplicaId replica) => Verifier;
 
@@ -44,10 +43,7 @@ internal interface IClientGateway
     /// </summary>
     bool Serves(ReplicaId replica);
 
-    /// <summary>
-    /// Counts the time that the port spent on a request against the client's share: the fraction of a replica's
-    /// processing time that one client may use.
-    /// </summary>
+    /// <summary>Counts the time that the port spent on a request against the client's time share.</summary>
     /// <returns>How long the client's connection should not be read; zero or less if the client is within its share.</returns>
     TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) => TimeSpan.Zero;
 

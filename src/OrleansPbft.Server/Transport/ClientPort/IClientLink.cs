@@ -20,8 +20,7 @@ internal interface IClientLink
     /// <summary>Hands over a client's request or read.</summary>
     /// <param name="to">The receiving replica.</param>
     /// <param name="envelope">
-    /// The bytes of an authenticated REQUEST, or of a READ (a read-only request that is not ordered). The caller does
-    /// not modify the bytes afterwards.
+    /// The bytes of an authenticated REQUEST, or of a READ. The caller does not modify the bytes afterwards.
     /// </param>
     /// <param name="traceParent">The envelope's W3C trace context, or null. The context is not authenticated.</param>
     /// <param name="opened">The decoded message, if the envelope was verified for this replica; otherwise null.</param>

@@ -3,8 +3,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Takes the envelopes (encoded messages) that peers send over their links (TLS connections). Thread-safe. Its methods
-/// never wait and never throw.
+/// Takes the envelopes that peers send over their links. Thread-safe. Its methods never wait and never throw.
 /// </summary>
 internal interface IPeerInbox
 {

@@ -11,8 +11,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// One TLS connection of the <see cref="ReplicaLink"/> with a peer. After an HTTP upgrade, it carries frames in both
-/// directions. A frame holds an envelope (encoded protocol messages) or a notice (a control message, such as a
-/// keep-alive).
+/// directions. A frame holds an envelope or a notice (<see cref="ReplicaProtocol"/>).
 /// </summary>
 /// <remarks>
 /// The link calls <see cref="Send"/>, <see cref="Notify"/> and <see cref="Close"/> under its lock, so these methods
@@ -111,8 +110,7 @@ internal sealed class LinkConnection
     /// Reads until the connection has ended. The task completes on the thread pool, never on the replica's thread.
     /// </summary>
     /// <param name="peerEpoch">
-    /// The peer's epoch (the number of its cluster configuration) when the connection was opened. Envelopes are
-    /// discarded while the two sides' epochs differ.
+    /// The peer's epoch when the connection was opened. Envelopes are discarded while the two sides' epochs differ.
     /// </param>
     public async Task RunAsync(long peerEpoch)
     {

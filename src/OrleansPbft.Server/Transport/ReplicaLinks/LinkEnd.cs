@@ -1,9 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Why a link (the TLS connection with a peer) ended. The names appear in metrics, and the numbers in the control
-/// message that closes a link.
-/// </summary>
+/// <summary>Why a link ended. The names appear in metrics, and the numbers in the notice that closes a link.</summary>
 internal enum LinkEnd : byte
 {
     /// <summary>The peer closed the link.</summary>
@@ -24,15 +21,13 @@ internal enum LinkEnd : byte
     /// <summary>The silo is stopping.</summary>
     Shutdown = 5,
 
-    /// <summary>
-    /// The silo runs no replica now, or a new cluster configuration changes a key or the address of the link.
-    /// </summary>
+    /// <summary>The silo runs no replica now, or a new epoch changes a key or the address of the link.</summary>
     EpochEnded = 6,
 
-    /// <summary>A frame (one length-prefixed message on the link) exceeded the size limit.</summary>
+    /// <summary>A frame exceeded the size limit.</summary>
     FrameTooLarge = 7,
 
-    /// <summary>A frame was neither a protocol message for this silo's replica nor a valid control message.</summary>
+    /// <summary>A frame was neither an envelope for this silo's replica nor a valid notice.</summary>
     BadFrame = 8,
 
     /// <summary>Too many of the peer's messages were invalid.</summary>

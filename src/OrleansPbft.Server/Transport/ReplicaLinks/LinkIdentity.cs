@@ -6,10 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The ids, keys and addresses with which a silo and its peers connect to each other, under one configuration of the
-/// cluster.
-/// </summary>
+/// <summary>The ids, keys and addresses with which a silo and its peers connect to each other, in one epoch.</summary>
 /// <param name="Replica">The one replica of this silo.</param>
 /// <param name="Membership">The cluster, with the keys that certificates must match.</param>
 /// <param name="Addresses">Where each replica listens, in the order of their ids.</param>

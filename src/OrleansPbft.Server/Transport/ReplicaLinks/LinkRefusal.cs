@@ -1,8 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// Why a silo refuses a link (a peer's TLS connection). Both sides log the reason, and the names appear in metrics.
-/// </summary>
+/// <summary>Why a silo refuses a link. Both sides log the reason, and the names appear in metrics.</summary>
 internal enum LinkRefusal
 {
     /// <summary>The request is not an HTTP upgrade.</summary>
@@ -27,9 +25,7 @@ internal enum LinkRefusal
     /// </summary>
     Key,
 
-    /// <summary>
-    /// The peer uses an older or newer configuration (epoch) of the cluster, or this silo runs no replica.
-    /// </summary>
+    /// <summary>The peer is in an older or newer epoch, or this silo runs no replica.</summary>
     Epoch,
 
     /// <summary>

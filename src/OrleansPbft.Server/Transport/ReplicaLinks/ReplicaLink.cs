@@ -10,18 +10,17 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Carries envelopes (encoded protocol messages) to and from one peer, over at most one TLS connection, which either
-/// side dials. Thread-safe.
+/// A <em>link</em> carries envelopes to and from one peer, over at most one TLS connection, which either side dials.
+/// Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>A connection opens with a greeting, which is an HTTP upgrade. Each side takes part in one greeting at a time,
-/// and asks for a connection only while it has no connection. A greeting thus shows that the peer has lost the current
-/// connection, so an accepted greeting always replaces it. If both sides greet at once, the replica with the lower id
-/// refuses the incoming greeting, and the replica with the higher id waits for that refusal before it accepts. So only
-/// one connection opens (ADR 0012).</para>
-/// <para>Each change of the cluster's configuration begins a new epoch, which the two sides enter at different times.
-/// The link survives that if both TLS keys and the peer's address stay the same. Envelopes flow only while both sides
-/// have announced the same epoch.</para>
+/// <para>A connection opens with a greeting (<see cref="ReplicaProtocol"/>). Each side takes part in one greeting at a
+/// time, and asks for a connection only while it has no connection. A greeting thus shows that the peer has lost the
+/// current connection, so an accepted greeting always replaces it. If both sides greet at once, the replica with the
+/// lower id refuses the incoming greeting, and the replica with the higher id waits for that refusal before it accepts.
+/// So only one connection opens (ADR 0012).</para>
+/// <para>The two sides enter a new epoch at different times. The link survives that if both TLS keys and the peer's
+/// address stay the same. Envelopes flow only while both sides have announced the same epoch.</para>
 /// </remarks>
 [SuppressMessage("Design", "CA1001", Justification = "A semaphore holds nothing unless its wait handle is used.")]
 internal sealed class ReplicaLink(

@@ -7,7 +7,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Adds a replica's links, which are its TLS connections with its peers, to a host.</summary>
+/// <summary>Adds a replica's links to a host.</summary>
 internal static class ReplicaLinkExtensions
 {
     /// <summary>The path at which a silo serves its peers.</summary>

@@ -2,7 +2,7 @@ using System.Diagnostics.Metrics;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The metrics of links, which are the TLS connections between replicas.</summary>
+/// <summary>The metrics of each <see cref="ReplicaLink"/>.</summary>
 internal sealed class ReplicaLinkMetrics
 {
     private readonly UpDownCounter<long> _open;

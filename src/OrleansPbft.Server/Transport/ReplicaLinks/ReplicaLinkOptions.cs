@@ -3,9 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The limits of the links, which are the TLS connections that carry envelopes (encoded messages) between replicas.
-/// Together they bound how much memory one peer can take from a silo. Operators cannot configure them, but tests lower
-/// them.
+/// The limits of each <see cref="ReplicaLink"/>. Together they bound how much memory one peer can take from a silo.
+/// Operators cannot configure them, but tests lower them.
 /// </summary>
 internal sealed class ReplicaLinkOptions
 {

@@ -6,9 +6,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The links of one replica: a mutually authenticated TLS connection with each peer, which carries envelopes (encoded
-/// messages). The peers can change with each epoch, that is, each new configuration of the cluster. Thread-safe. The
-/// methods that the replica calls never wait.
+/// The <see cref="ReplicaLink"/>s of one replica, with mutually authenticated TLS. The peers can change with each
+/// epoch. Thread-safe. The methods that the replica calls never wait.
 /// </summary>
 internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
 {
@@ -138,9 +137,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     public void OnRejected(ReplicaId peer, RejectReason reason)
     {
         // Correct peers can cause the following rejections. A peer with a newer or older list of allowed clients
-        // forwards requests that this replica refuses. Session keys are the temporary Diffie-Hellman keys from which
-        // MAC keys are derived. After either side has restarted, those keys are unknown or outdated until both sides
-        // have announced their new keys.
+        // forwards requests that this replica refuses. After either side has restarted, the session keys are unknown or
+        // outdated until both sides have announced their new keys.
         var isOfCorrectPeers =
             reason
             is RejectReason.ClientNotAllowed

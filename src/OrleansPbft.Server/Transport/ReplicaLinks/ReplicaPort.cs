@@ -5,9 +5,9 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Answers greetings, the HTTP upgrade requests with which peers open links (their connections for protocol messages).
-/// A caller is refused, with a reason, if it is not the replica that it claims to be, or has another cluster, epoch
-/// (configuration number) or protocol version. Thread-safe.
+/// Answers the greetings with which peers open links (<see cref="ReplicaProtocol"/>). A caller is refused, with a
+/// reason, if it is not the replica that it claims to be, or has another cluster, epoch or protocol version.
+/// Thread-safe.
 /// </summary>
 internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
 {

@@ -6,13 +6,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The opening request (the greeting) and the control messages (notices) of a TLS connection between replicas
-/// (docs/reference/wire-format.md).
+/// The <em>greeting</em>, which is the request that opens a link, and the <em>notices</em>, which are the link's
+/// control messages (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// The greeting is an HTTP/1.1 upgrade, so that peers and clients can share one port. It names the protocol version,
-/// the cluster, the epoch (the number of the cluster's configuration), the dialing replica, its process and the
-/// receiver. The TLS client certificate proves the dialer's identity. Frames follow in both directions.
+/// the cluster, the epoch, the dialing replica, its process and the receiver. The TLS client certificate proves the
+/// dialer's identity. Frames follow in both directions.
 /// </remarks>
 internal static class ReplicaProtocol
 {

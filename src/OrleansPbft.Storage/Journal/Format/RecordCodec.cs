@@ -6,7 +6,7 @@ namespace OrleansPbft.Storage;
 
 /// <summary>
 /// Encodes and decodes the bodies of a replica's journal records: view (i64) ‖ sequence (i64) ‖ digest (32 bytes) ‖ the
-/// message in its wire encoding, the envelope (docs/reference/wire-format.md).
+/// message's envelope (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// <para>The replica's own messages may not have a signature or MAC yet. They are stored with

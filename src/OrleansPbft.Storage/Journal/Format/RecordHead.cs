@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The header that precedes the body of every record in a journal, which is a replica's write-ahead log
-/// (docs/reference/journal-format.md).
+/// The header that precedes the body of every record in a journal (docs/reference/journal-format.md).
 /// </summary>
 /// <remarks>
 /// Little-endian: head checksum (u32), of the 36 bytes that follow ‖ body checksum (u32), of body and padding ‖ body
@@ -43,8 +42,7 @@ internal readonly record struct RecordHead(byte Kind, int Length, uint BodyCheck
     }
 
     /// <summary>
-    /// Reads a record's head. Returns false if the checksum is wrong, or if the head lacks this file's nonce (a random
-    /// number that tells the file's records from stale data).
+    /// Reads a record's head. Returns false if the checksum is wrong, or if the head lacks this file's nonce.
     /// </summary>
     public static bool TryRead(ReadOnlySpan<byte> source, ulong nonce, out RecordHead head)
     {

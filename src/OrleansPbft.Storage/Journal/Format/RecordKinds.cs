@@ -19,8 +19,8 @@ internal static class RecordKinds
     public const byte Mark = 17;
 
     /// <summary>
-    /// Written at the very end of a segment (one of the journal's files) once the next segment exists, so that the loss
-    /// of the next segment can be detected.
+    /// Written at the very end of a segment once the next segment exists, so that the loss of the next segment can be
+    /// detected.
     /// </summary>
     public const byte Seal = 18;
 

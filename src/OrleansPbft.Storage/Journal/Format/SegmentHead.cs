@@ -4,9 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The first block of a segment, which is one file of a replica's write-ahead log, the journal
-/// (docs/reference/journal-format.md). The head is flushed before the file gets its final name, and is never
-/// overwritten in place.
+/// The first block of a <em>segment</em>, which is one file of a journal (docs/reference/journal-format.md). The head
+/// is flushed before the file gets its final name, and is never overwritten in place.
 /// </summary>
 /// <param name="FencingToken">
 /// The fencing token of the segment's last writer. The token increases each time the journal is opened.
@@ -51,7 +50,7 @@ internal readonly record struct SegmentHead(
 
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
-    /// <summary>The file offset of the seal, which is the record that says that the next segment exists.</summary>
+    /// <summary>The file offset of the seal.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;

@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Reads the segments (files) of a replica's journal (write-ahead log) without locking or changing them, even while the
-/// replica runs.
+/// Reads the segments of a replica's journal without locking or changing them, even while the replica runs.
 /// </summary>
 internal sealed class JournalInspector
 {
@@ -16,7 +15,7 @@ internal sealed class JournalInspector
 
     /// <summary>
     /// Inspects a journal directory. If the directory has no state database, the parent's database is used, because a
-    /// replica has one journal directory for each cluster configuration (epoch), but only one database.
+    /// replica has one journal directory for each epoch, but only one database.
     /// </summary>
     /// <exception cref="JournalMismatchException">The journal has another version.</exception>
     public JournalInspector(string path)
@@ -33,9 +32,7 @@ internal sealed class JournalInspector
         (_storage, _stateStorage) = (storage, stateStorage ?? storage);
     }
 
-    /// <summary>
-    /// Reads all records and all rows (key-value entries) of the state, and reports whether they are intact.
-    /// </summary>
+    /// <summary>Reads all records and all rows of the state, and reports whether they are intact.</summary>
     /// <exception cref="IOException">
     /// A file cannot be read, or the running replica has deleted a file during the inspection.
     /// </exception>

@@ -1,9 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// What a <see cref="JournalInspector"/> found in a replica's journal (write-ahead log), whose files are called
-/// segments.
-/// </summary>
+/// <summary>What a <see cref="JournalInspector"/> found in a replica's journal.</summary>
 internal sealed record JournalReport
 {
     public required string Directory { get; init; }
@@ -19,9 +16,7 @@ internal sealed record JournalReport
     /// <summary>The replica that the journal belongs to. Null if no segment is readable.</summary>
     public ReplicaId? Replica { get; init; }
 
-    /// <summary>
-    /// The newest fencing token, which counts how often the journal was opened. 0 if no segment is readable.
-    /// </summary>
+    /// <summary>The newest fencing token. 0 if no segment is readable.</summary>
     public long FencingToken { get; init; }
 
     /// <summary>Describes the last process that locked the journal. Null if there is no owner file.</summary>
@@ -30,9 +25,7 @@ internal sealed record JournalReport
     /// <summary>The journal's readable segments.</summary>
     public IReadOnlyList<InspectedSegment> Segments { get; init; } = [];
 
-    /// <summary>
-    /// The newest checkpoint whose state the journal records as saved in the database (its snapshot), or null.
-    /// </summary>
+    /// <summary>The newest saved snapshot, or null.</summary>
     public InspectedSnapshot? Snapshot { get; init; }
 
     /// <summary>Obsolete segments and incomplete temporary files.</summary>

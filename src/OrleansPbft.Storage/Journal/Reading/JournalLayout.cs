@@ -12,8 +12,8 @@ namespace OrleansPbft.Storage;
 /// replica, which could otherwise forget a vote.</para>
 /// <para>The record counts as damaged if later data proves that it was durable. The head of each segment says that all
 /// earlier records are durable, and each record says how many records were durable when it was written.</para>
-/// <para>A segment is sealed, which marks it as having a successor, before any record is appended to the next segment,
-/// so the loss of the whole last segment is detected too.</para>
+/// <para>A segment is sealed before any record is appended to the next segment, so the loss of the whole last segment
+/// is detected too.</para>
 /// </remarks>
 internal sealed class JournalLayout
 {
@@ -25,10 +25,7 @@ internal sealed class JournalLayout
     /// <summary>The number that the next appended record gets.</summary>
     public long Next { get; private init; }
 
-    /// <summary>
-    /// The newest Snapshot record, which says that a checkpoint's state is saved in the database, and which segments
-    /// are still needed. Null if there is none.
-    /// </summary>
+    /// <summary>The newest Snapshot record. Null if there is none.</summary>
     public SnapshotReference? Snapshot { get; private init; }
 
     /// <summary>The incomplete write at the end of the journal, or null.</summary>
@@ -37,9 +34,7 @@ internal sealed class JournalLayout
     /// <summary>Files that no longer belong to the journal, or were never complete.</summary>
     public IReadOnlyList<string> Leftovers { get; private init; } = [];
 
-    /// <summary>
-    /// The newest fencing token, which counts how often the journal was opened; 0 if there is no journal yet.
-    /// </summary>
+    /// <summary>The newest fencing token; 0 if there is no journal yet.</summary>
     public long FencingToken => Segments is [.., var last] ? last.FencingToken : 0;
 
     /// <summary>The number after the last record of a segment.</summary>

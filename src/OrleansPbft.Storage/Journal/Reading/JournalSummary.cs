@@ -9,17 +9,13 @@ internal sealed class JournalSummary
 {
     private readonly List<(long Segment, long Highest)> _segments = [];
 
-    /// <summary>
-    /// The number of each segment (file of the journal), with the highest PBFT sequence number among its records.
-    /// </summary>
+    /// <summary>The number of each segment, with the highest PBFT sequence number among its records.</summary>
     public IReadOnlyList<(long Segment, long Highest)> Segments => _segments;
 
     /// <summary>The records that say in which view the replica was.</summary>
     public ViewRecords Views { get; } = new();
 
-    /// <summary>
-    /// How far the batches after the newest snapshot (the last checkpoint saved in the state database) can be replayed.
-    /// </summary>
+    /// <summary>How far the batches after the newest saved snapshot can be replayed.</summary>
     public ReplayCoverage Coverage { get; } = new();
 
     /// <summary>

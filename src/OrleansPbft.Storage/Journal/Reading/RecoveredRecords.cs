@@ -8,9 +8,8 @@ namespace OrleansPbft.Storage;
 /// reads the files again.
 /// </summary>
 /// <remarks>
-/// <para>The newest snapshot, which is the last checkpoint recorded as saved in the state database, comes first, with
-/// its state if the database still has exactly that state. The records that the snapshot does not cover follow in
-/// order.</para>
+/// <para>The newest saved snapshot comes first, with its state if the database still has exactly that state. The
+/// records that the snapshot does not cover follow in order.</para>
 /// <para>Each segment begins with copies of some earlier records. Only the copies in the oldest segment are returned,
 /// because their originals are gone. A record that refers to the batch of an earlier record is returned with that
 /// batch.</para>
@@ -38,9 +37,9 @@ internal sealed class RecoveredRecords(
             foreach (var (offset, head, body) in file.Records(layout.EndOf(i)))
             {
                 var kind = i == 0 ? (byte)(head.Kind & ~RecordKinds.Repeated) : head.Kind;
-                // A StateFetched record, which notes a state transfer from peers, is skipped too. Either the snapshot
-                // above covers the fetched state, or that state was never saved.
-                // For StatesDiffer only the file of that name counts, because an operator can delete a file.
+                // A StateFetched record is skipped too. Either the snapshot above covers the fetched state, or that
+                // state was never saved. For StatesDiffer only the file of that name counts, because an operator can
+                // delete a file.
                 if (
                     RecordKinds.IsOfJournal(kind)
                     || kind == (byte)JournalRecordKind.StateFetched

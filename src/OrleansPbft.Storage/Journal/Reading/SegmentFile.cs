@@ -1,9 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>
-/// A segment, which is one file of a replica's journal, read into memory. Its records can only be read one after
-/// another, from the first on.
-/// </summary>
+/// <summary>A segment, read into memory. Its records can only be read one after another, from the first on.</summary>
 internal sealed class SegmentFile(string name, SegmentHead head, byte[] bytes)
 {
     private readonly byte[] _bytes = bytes;

@@ -3,12 +3,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The body of a Snapshot record in a replica's write-ahead log. The record says that the database durably holds the
-/// state of a checkpoint, or a later state, so the records up to that checkpoint are obsolete.
+/// The body of a Snapshot record in a replica's journal. The record says that the database durably holds the state of a
+/// checkpoint, or a later state, so the records up to that checkpoint are obsolete.
 /// </summary>
 /// <remarks>Encoded: sequence number (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
 /// <param name="OldestSegment">
-/// The number of the oldest segment (file of the log) that is still needed. Earlier segments may be deleted.
+/// The number of the oldest segment that is still needed. Earlier segments may be deleted.
 /// </param>
 internal readonly record struct SnapshotReference(SequenceNumber Sequence, Digest Digest, long OldestSegment = 0)
 {

@@ -54,7 +54,7 @@ internal static class DivergedCopy
         copy.WriteText(
             Note,
             "This is the journal as it was when the replica found that a quorum had another state. The replica then took their state.\n"
-                + "Nothing reads this copy. Delete it once you know that the cluster lacks no data (docs/guides/storage.md).\n"
+                + "Nothing reads this copy. Delete it once you know that the cluster lacks no data (see 'pbft docs storage').\n"
         );
     }
 

@@ -3,8 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Writes records into segments, flushes them, begins new segments and deletes old ones. A segment is one file of the
-/// journal. A full segment ends with a seal, a record that says that the next segment exists. One thread at a time.
+/// Writes records into segments, flushes them, begins new segments and deletes old ones. One thread at a time.
 /// </summary>
 /// <remarks>
 /// After a <see cref="StorageFullException"/>, the call can be repeated, and continues where it stopped. After any
@@ -97,10 +96,7 @@ internal sealed class LogWriter : IDisposable
     public long Flushes { get; private set; }
 
     /// <summary>Writes the unwritten records of <paramref name="buffer"/>, and flushes them.</summary>
-    /// <returns>
-    /// The newest Snapshot record in the buffer, or null if there is none. Such a record says that a checkpoint's state
-    /// is saved in the database.
-    /// </returns>
+    /// <returns>The newest Snapshot record in the buffer, or null if there is none.</returns>
     /// <exception cref="StorageFullException">
     /// The disk is full. The buffer keeps the unwritten records for a retry.
     /// </exception>
@@ -142,8 +138,7 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Appends a mark, which is an empty record that says that all earlier records are durable. The mark itself becomes
-    /// durable with the next flush.
+    /// Appends a <see cref="RecordKinds.Mark"/>. The mark itself becomes durable with the next flush.
     /// </summary>
     /// <remarks>
     /// Without a mark, later damage to the last records would look like a write that a crash had interrupted. The
@@ -239,9 +234,8 @@ internal sealed class LogWriter : IDisposable
     }
 
     /// <summary>
-    /// Preallocates the next segment. A change of the cluster's configuration begins a new journal with a short first
-    /// segment. In that segment, this waits until the segment is half full, so that the preallocation does not slow
-    /// down the configuration change.
+    /// Preallocates the next segment. Each epoch begins a new journal with a short first segment. In that segment, this
+    /// waits until the segment is half full, so that the preallocation does not slow down the handover.
     /// </summary>
     private void BeginSpare()
     {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Tracks how far the journal can be replayed after its newest snapshot (the last checkpoint saved in the state
-/// database): up to the first sequence number that lacks its batch or its commit.
+/// Tracks how far the journal can be replayed after its newest saved snapshot: up to the first sequence number that
+/// lacks its batch or its commit.
 /// </summary>
 /// <remarks>
 /// A state transfer skips sequence numbers, and leaves a gap in the journal. A replay would stop at the gap, so the

@@ -93,7 +93,7 @@ internal sealed class SegmentAllocator(
         return (file, head, offset);
     }
 
-    /// <summary>Replaces a segment by a durable copy that is sealed, which marks it as having a successor.</summary>
+    /// <summary>Replaces a segment by a durable, sealed copy.</summary>
     /// <param name="end">The number of the next segment's first record.</param>
     /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
     public void Seal(long number, long end)

@@ -8,9 +8,9 @@ namespace OrleansPbft.Storage;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>Saving a snapshot means flushing the state database once it has the checkpoint's rows (key-value entries), and
-/// then appending a Snapshot record. In the opposite order, a crash could leave a record that names a lost
-/// state.</para>
+/// <para>A <em>saved snapshot</em> is a checkpoint whose state is durable in the state database. Saving means flushing
+/// the state database once it has the checkpoint's rows, and then appending a Snapshot record. In the opposite order, a
+/// crash could leave a record that names a lost state.</para>
 /// <para>A state that was fetched from peers is saved at once, because the journal cannot replay it. A stable
 /// checkpoint is saved if a replay from the last snapshot would not reach it, or after
 /// <see cref="JournalOptions.MinSnapshotLogBytes"/> of records.</para>

@@ -5,8 +5,7 @@ namespace OrleansPbft.Storage;
 /// <summary>
 /// Tracks the records that are repeated at the start of every segment file of a journal: the last checkpoint
 /// certificate, the last accepted NEW-VIEW, any later VIEW-CHANGE of this replica, and the views that the replica has
-/// given up. To give up a view is the step before a VIEW-CHANGE: the replica tells its peers that it wants the view to
-/// end, and must never take that back.
+/// given up.
 /// </summary>
 /// <remarks>
 /// The copies let old segments be deleted. Without them, a restarted replica could forget that it has left a view, and

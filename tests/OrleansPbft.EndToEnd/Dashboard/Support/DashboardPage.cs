@@ -33,8 +33,6 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     public ILocator Banner => Page.Locator("#banner");
 
-    public ILocator Traces => Page.Locator("#trace-list [role=option]");
-
     public ILocator Events => Page.Locator("#event-list li");
 
     public ILocator Answer => Page.Locator("#answer");
@@ -114,7 +112,7 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
         int[] counts = [];
         for (
             var attempt = 0;
-            attempt < MaxAttempts && !counts.SequenceEqual(expected.Select(static one => one.Count));
+            attempt < MaxAttempts && !counts.SequenceEqual(expected.Select(static messages => messages.Count));
             attempt++
         )
         {
@@ -122,14 +120,14 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
             await ShowsTraceAsync(await AnsweredSequenceAsync());
             counts = await Page.EvaluateAsync<int[]>(
                 "kinds => kinds.map(kind => document.querySelectorAll(`#diagram .message[data-kind='${kind}']:not([data-mark=resent])`).length)",
-                expected.Select(static one => one.Kind).ToArray()
+                expected.Select(static messages => messages.Kind).ToArray()
             );
-            Assert.All(expected.Zip(counts).Skip(1), static one =>
-                Assert.True(one.Second <= one.First.Count, $"{one.Second} messages of the kind {one.First}")
+            Assert.All(expected.Zip(counts).Skip(1), static pair =>
+                Assert.True(pair.Second <= pair.First.Count, $"{pair.Second} messages of the kind {pair.First}")
             );
         }
 
-        Assert.Equal(expected.Select(static one => one.Count), counts);
+        Assert.Equal(expected.Select(static messages => messages.Count), counts);
     }
 
     /// <summary>The arrows of one kind in the diagram, without retransmissions.</summary>

@@ -10,7 +10,7 @@ public sealed class BenchClientTests
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     [Fact]
-    public async Task Clients_together_send_exactly_as_many_requests_as_the_gate_lets_in()
+    public async Task Clients_together_send_exactly_as_many_requests_as_the_gate_admits()
     {
         var fakes = Enumerable.Range(0, 5).Select(static _ => new FakeClient(static _ => FakeClient.Written)).ToArray();
         var gate = BenchGate.For(103, Clock);
@@ -54,7 +54,7 @@ public sealed class BenchClientTests
     }
 
     [Fact]
-    public async Task Failures_are_counted_by_kind_and_the_loop_goes_on()
+    public async Task Failures_are_counted_by_kind_and_the_loop_continues()
     {
         var fake = new FakeClient(static place =>
             place % 2 == 0 ? new PbftTimeoutException("late", true) : FakeClient.Written

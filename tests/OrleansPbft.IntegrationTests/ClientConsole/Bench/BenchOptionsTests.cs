@@ -5,10 +5,10 @@ namespace OrleansPbft.ClientConsole.Tests.Bench;
 public sealed class BenchOptionsTests
 {
     [Fact]
-    public void Defaults_have_no_problem() => Assert.Empty(new BenchOptions().Problems());
+    public void The_default_options_are_valid() => Assert.Empty(new BenchOptions().Problems());
 
     [Fact]
-    public void Every_problem_is_named_at_once()
+    public void All_invalid_options_are_reported_together()
     {
         var options = new BenchOptions
         {

@@ -8,7 +8,7 @@ public sealed class BusyClusterTests
     private static readonly PbftBusyException Busy = new("busy", TimeSpan.Zero, true);
 
     [Fact]
-    public async Task A_cluster_that_stays_busy_is_an_error_in_the_end()
+    public async Task A_cluster_that_stays_busy_eventually_causes_an_error()
     {
         var fake = new FakeClient(static _ => Busy);
         var tally = new BenchTally();

@@ -46,7 +46,7 @@ public sealed class LatencyHistogramTests
     }
 
     [Fact]
-    public void The_sum_of_two_histograms_equals_one_that_recorded_everything()
+    public void The_sum_of_two_histograms_equals_the_histogram_of_all_values()
     {
         var random = new Random(7);
         var (left, right, both) = (new LatencyHistogram(), new LatencyHistogram(), new LatencyHistogram());

@@ -105,11 +105,11 @@ public sealed class OpenLoopTests
     }
 
     [Fact]
-    public void Shares_are_the_minimum_the_median_and_the_maximum() =>
+    public void The_shares_of_clients_are_summarized_as_minimum_median_and_maximum() =>
         Assert.Equal(new(1, 5, 9), BenchShares.Of([9, 5, 1, 7, 3]));
 
     [Fact]
-    public void Recovery_is_the_first_second_with_90_percent_of_the_rate_before()
+    public void Recovery_time_is_the_first_second_with_90_percent_of_the_capacity()
     {
         Assert.Equal(2, OverloadResult.RecoveredAfter([10, 899, 900, 100], capacity: 1000));
         Assert.Null(OverloadResult.RecoveredAfter([10, 899], capacity: 1000));

@@ -40,7 +40,7 @@ public sealed class OperationSourceTests
     }
 
     [Fact]
-    public void Reads_that_are_not_ordered_come_in_bundles_of_their_own()
+    public void Unordered_reads_are_sent_in_separate_bundles()
     {
         var source = new OperationSource(new() { Bundle = 10, Reads = 30 }, 0);
         var readBundles = 0;

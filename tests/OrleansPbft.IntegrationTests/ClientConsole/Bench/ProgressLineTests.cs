@@ -27,7 +27,7 @@ public sealed class ProgressLineTests
     }
 
     [Fact]
-    public void The_rate_is_that_of_the_last_second()
+    public void The_rate_covers_only_the_last_second()
     {
         var line = new ProgressLine("measuring", TimeSpan.FromSeconds(10), null);
         var done = 0L;

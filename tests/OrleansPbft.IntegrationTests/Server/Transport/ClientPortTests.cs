@@ -108,7 +108,7 @@ public sealed class ClientPortTests
     /// the others.
     /// </summary>
     [Fact]
-    public async Task A_client_that_is_not_listed_is_told_so()
+    public async Task An_unlisted_client_is_refused_with_the_reason()
     {
         using var listed = KeyPair.Create();
         using var stranger = KeyPair.Create();
@@ -141,7 +141,7 @@ public sealed class ClientPortTests
     /// keys it used.
     /// </summary>
     [Fact]
-    public async Task A_read_for_all_replicas_is_opened_only_for_the_first()
+    public async Task The_port_verifies_a_read_for_all_replicas_only_for_the_first_replica()
     {
         await using var port = await PortUnderTest.StartAsync();
         await using var connection = await ClusterConnection.ConnectAsync(
@@ -221,7 +221,7 @@ public sealed class ClientPortTests
 
     /// <summary>A silo that stops says good-bye to all clients, and does not wait for them.</summary>
     [Fact]
-    public async Task A_silo_that_stops_says_good_bye()
+    public async Task A_stopping_silo_closes_its_connections_gracefully()
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();

@@ -25,11 +25,11 @@ public sealed class ConnectionGuardTests : IDisposable
         for (var i = 0; i < 4; i++)
         {
             strangers.Add(await StrangerAsync(self));
-            Assert.False(await IsPartedWithAsync(strangers[i]));
+            Assert.False(await IsDisconnectedAsync(strangers[i]));
         }
 
-        Assert.True(await IsPartedWithAsync(strangers[0]));
-        Assert.False(await IsPartedWithAsync(strangers[1]));
+        Assert.True(await IsDisconnectedAsync(strangers[0]));
+        Assert.False(await IsDisconnectedAsync(strangers[1]));
         using var link = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
         await link.SendAsync(PortUnderTest.Frame(new byte[] { 5 }));
@@ -41,7 +41,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// handshake from another address.
     /// </summary>
     [Fact]
-    public async Task Handshakes_that_never_end_keep_nobody_out()
+    public async Task Unfinished_handshakes_do_not_block_other_connections()
     {
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
@@ -50,8 +50,8 @@ public sealed class ConnectionGuardTests : IDisposable
         for (var i = 0; i <= ConnectionGuard.MaxHandshakes; i++)
             flood.Add(await ConnectAsync(self, from: 2));
 
-        Assert.True(await await Task.WhenAny(flood.Select(IsPartedWithAsync)));
-        Assert.False(await IsPartedWithAsync(await AuthenticateAsync(slow, certificateOf: null)));
+        Assert.True(await await Task.WhenAny(flood.Select(IsDisconnectedAsync)));
+        Assert.False(await IsDisconnectedAsync(await AuthenticateAsync(slow, certificateOf: null)));
         using var link = await RawLink.DialAsync(self, _cluster.IdentityOf(1).Certificate);
 
         await link.SendAsync(PortUnderTest.Frame(new byte[] { 5 }));
@@ -63,19 +63,19 @@ public sealed class ConnectionGuardTests : IDisposable
     /// out either.
     /// </summary>
     [Fact]
-    public async Task Handshakes_from_the_address_of_a_peer_keep_nobody_out()
+    public async Task Handshakes_from_the_address_of_a_peer_do_not_block_other_connections()
     {
         var self = _cluster.IdentityOf(0);
         await using var zero = await LinkedSilo.StartAsync(self);
-        Assert.False(await IsPartedWithAsync(await StrangerAsync(self, certificateOf: 1)));
+        Assert.False(await IsDisconnectedAsync(await StrangerAsync(self, certificateOf: 1)));
         var flood = new List<Stream>();
         for (var i = 0; i < ConnectionGuard.MaxHandshakes; i++)
             flood.Add(await ConnectAsync(self));
 
         Assert.False(
-            await IsPartedWithAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
+            await IsDisconnectedAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
         );
-        Assert.True(await await Task.WhenAny(flood.Select(IsPartedWithAsync)));
+        Assert.True(await await Task.WhenAny(flood.Select(IsDisconnectedAsync)));
     }
 
     /// <summary>
@@ -92,11 +92,11 @@ public sealed class ConnectionGuardTests : IDisposable
         for (var i = 0; i <= ConnectionGuard.MaxPerPeer; i++)
         {
             peers.Add(await StrangerAsync(self, certificateOf: 1));
-            Assert.False(await IsPartedWithAsync(peers[i]));
+            Assert.False(await IsDisconnectedAsync(peers[i]));
         }
 
-        Assert.True(await IsPartedWithAsync(peers[0]));
-        Assert.False(await IsPartedWithAsync(peers[1]));
+        Assert.True(await IsDisconnectedAsync(peers[0]));
+        Assert.False(await IsDisconnectedAsync(peers[1]));
     }
 
     /// <summary>
@@ -141,7 +141,7 @@ public sealed class ConnectionGuardTests : IDisposable
         await HearAsync(one, keyOf: 2);
         await HearAsync(two, keyOf: 3);
 
-        Assert.True(await IsPartedWithAsync(await StrangerAsync(self)));
+        Assert.True(await IsDisconnectedAsync(await StrangerAsync(self)));
 
         await HearAsync(one, keyOf: 2);
         await HearAsync(two, keyOf: 3);
@@ -161,7 +161,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// key or without.
     /// </summary>
     [Fact]
-    public async Task A_client_with_many_connections_keeps_nobody_out()
+    public async Task A_client_with_many_connections_does_not_block_other_clients()
     {
         var self = _cluster.IdentityOf(0);
         await using var port = await FederatedPort.StartAsync(_cluster, replica: 0, maxConnections: 3);
@@ -169,7 +169,7 @@ public sealed class ConnectionGuardTests : IDisposable
             _open.Add(await ClientAsync(self, keyOf: 3));
 
         Assert.False(
-            await IsPartedWithAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
+            await IsDisconnectedAsync(await AuthenticateAsync(await ConnectAsync(self, from: 2), certificateOf: null))
         );
     }
 
@@ -238,7 +238,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// <summary>
     /// Whether the silo ends the connection. If not, it answers a request on it, perhaps with a refusal.
     /// </summary>
-    private static async Task<bool> IsPartedWithAsync(Stream stream)
+    private static async Task<bool> IsDisconnectedAsync(Stream stream)
     {
         try
         {

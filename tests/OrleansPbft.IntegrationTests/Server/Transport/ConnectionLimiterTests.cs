@@ -18,7 +18,7 @@ public sealed class ConnectionLimiterTests
     public ConnectionLimiterTests() => _places = new(Max, maxBytes: 8000, _time);
 
     [Fact]
-    public void The_owner_with_the_most_places_loses_one()
+    public void The_owner_with_the_most_connections_is_evicted_first()
     {
         Take("greedy", 7);
         Take("modest", 1);
@@ -111,7 +111,7 @@ public sealed class ConnectionLimiterTests
     }
 
     [Fact]
-    public void A_place_that_is_given_back_is_free()
+    public void A_released_connection_frees_its_place()
     {
         foreach (var place in Take("one", Max, isProven: true))
         {

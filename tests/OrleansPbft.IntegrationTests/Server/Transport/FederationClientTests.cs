@@ -90,7 +90,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     [Theory]
     [InlineData(2, true)]
     [InlineData(3, false)]
-    public async Task A_client_believes_that_it_is_not_listed_when_a_quorum_says_so(int refusing, bool isServed)
+    public async Task A_client_concludes_that_it_is_unlisted_when_a_quorum_refuses_it(int refusing, bool isServed)
     {
         for (var i = 0; i < 4; i++)
             await StartAsync(i, access: i >= 4 - refusing ? ClientAccess.Listed([]) : null);
@@ -168,7 +168,10 @@ public sealed class FederationClientTests : IAsyncDisposable
     [InlineData(true, true)]
     [InlineData(true, false)]
     [InlineData(false, true)]
-    public async Task Only_a_client_itself_brings_its_messages(bool hasCertificate, bool isRequest)
+    public async Task A_clients_messages_are_refused_on_a_connection_without_its_key(
+        bool hasCertificate,
+        bool isRequest
+    )
     {
         await StartAsync(0);
         var signer = new ClientSigner(_cluster.Membership.Id, _keys, new(_cluster.Replicas.Options));

@@ -70,7 +70,7 @@ public sealed class FloodTests
 
     /// <summary>A client that connects again and again and sends garbage has to wait before it is served.</summary>
     [Fact]
-    public async Task Garbage_on_several_connections_delays_the_next_one()
+    public async Task Garbage_on_several_connections_delays_the_next_connection()
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxOffencesPerSecond = 1);
         for (var i = 0; i < 2; i++)
@@ -182,7 +182,7 @@ public sealed class FloodTests
         using var forger = await port.ConnectAsync();
         await PortUnderTest.SendAsync(
             forger,
-            Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static one => one).ToArray()
+            Enumerable.Repeat(PortUnderTest.Frame(forged), 20).SelectMany(static bytes => bytes).ToArray()
         );
         await port.Counted.Reach("envelopes.rejected/BadSignature", 20);
         Assert.Equal(0, charges);

@@ -42,7 +42,7 @@ public sealed class HostileClientTests
     }
 
     [Fact]
-    public async Task Text_ends_the_connection()
+    public async Task A_text_message_ends_the_connection()
     {
         await using var port = await PortUnderTest.StartAsync();
         using var socket = await port.ConnectAsync();
@@ -187,7 +187,7 @@ public sealed class HostileClientTests
     /// Verifying a bad signature costs as much as verifying a good one, so no client may cause that without limit.
     /// </summary>
     [Fact]
-    public async Task Too_many_rejects_end_the_connection()
+    public async Task Too_many_rejected_messages_end_the_connection()
     {
         await using var port = await PortUnderTest.StartAsync(static options => options.MaxRejects = 10);
         using var socket = await port.ConnectAsync();
@@ -381,7 +381,10 @@ public sealed class HostileClientTests
         await port.Counted.Reach("connections.closed/Lost", 12);
         using var client = await port.ConnectAsync();
         var frame = PortUnderTest.Frame(port.Signer.SignRequest(new(1), 1, [new byte[3000]]).Envelope);
-        await PortUnderTest.SendAsync(client, Enumerable.Repeat(frame, 100).SelectMany(static one => one).ToArray());
+        await PortUnderTest.SendAsync(
+            client,
+            Enumerable.Repeat(frame, 100).SelectMany(static bytes => bytes).ToArray()
+        );
 
         await port.Counted.Reach("requests", 100);
         foreach (var socket in flood)

@@ -141,7 +141,9 @@ public sealed class HostilePeerTests : IDisposable
     {
         await using var zero = await LinkedSilo.StartAsync(_self);
         using var socket = await DialAsync();
-        var flood = Enumerable.Repeat(RawLink.Notice(ReplicaProtocol.KeepAlive), 1000).SelectMany(static one => one);
+        var flood = Enumerable
+            .Repeat(RawLink.Notice(ReplicaProtocol.KeepAlive), 1000)
+            .SelectMany(static bytes => bytes);
 
         await socket.SendAsync([.. flood, .. PortUnderTest.Frame(new byte[] { 5 })]);
 

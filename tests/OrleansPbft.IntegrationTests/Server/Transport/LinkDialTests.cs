@@ -31,7 +31,7 @@ public sealed class LinkDialTests : IDisposable
     }
 
     [Fact]
-    public async Task If_greetings_cross_the_lower_replica_refuses_the_other()
+    public async Task If_both_replicas_dial_at_once_the_lower_refuses_the_incoming_link()
     {
         var (self, peer) = (_cluster.IdentityOf(0), _cluster.IdentityOf(1));
         await using var zero = await LinkedSilo.StartAsync(self, Patient);
@@ -46,7 +46,7 @@ public sealed class LinkDialTests : IDisposable
     }
 
     [Fact]
-    public async Task If_greetings_cross_the_higher_replica_accepts_the_other()
+    public async Task If_both_replicas_dial_at_once_the_higher_accepts_the_incoming_link()
     {
         var (self, peer) = (_cluster.IdentityOf(1), _cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(self, Patient);

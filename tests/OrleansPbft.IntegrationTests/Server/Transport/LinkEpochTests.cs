@@ -11,7 +11,7 @@ public sealed class LinkEpochTests : IDisposable
     private Membership Next => _cluster.File.After(1).Current.Membership;
 
     [Fact]
-    public async Task A_link_stays_and_carries_envelopes_only_while_both_are_in_one_epoch()
+    public async Task A_link_stays_open_but_carries_envelopes_only_while_both_peers_are_in_the_same_epoch()
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
@@ -36,7 +36,7 @@ public sealed class LinkEpochTests : IDisposable
     }
 
     [Fact]
-    public async Task A_link_stays_when_the_ids_change_and_a_removed_member_loses_its_own()
+    public async Task Links_survive_a_change_of_replica_ids_and_a_removed_member_is_disconnected()
     {
         await using var a = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var b = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
@@ -125,7 +125,7 @@ public sealed class LinkEpochTests : IDisposable
     }
 
     [Fact]
-    public async Task A_silo_that_runs_no_replica_any_more_tells_its_peers_that_it_is_not_stopping()
+    public async Task A_silo_whose_replica_has_ended_closes_its_links_with_that_reason()
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));

@@ -88,7 +88,7 @@ public sealed class LinkIdentityTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task Peers_in_different_epochs_connect_once_both_are_in_the_same()
+    public async Task Peers_in_different_epochs_connect_once_their_epochs_are_equal()
     {
         var next = _cluster.File.After(1).Current.Membership;
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0, membership: next));

@@ -84,7 +84,7 @@ public sealed class ReplicaLinkTests : IDisposable
     /// Replicas 2 and 3 refuse connections too, but are not reported as gone, because they never had a link.
     /// </summary>
     [Fact]
-    public async Task A_peer_is_gone_when_its_link_is_lost_and_a_new_one_is_refused()
+    public async Task A_peer_counts_as_gone_when_its_link_is_lost_and_redialing_is_refused()
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await zero.Log.LineAsync("replica 2 at");
@@ -189,7 +189,7 @@ public sealed class ReplicaLinkTests : IDisposable
     /// One message can hold 200,000 tiny envelopes. A replica without room gets only the first of them.
     /// </summary>
     [Fact]
-    public async Task A_full_replica_is_given_no_whole_message_of_tiny_envelopes()
+    public async Task A_full_replica_gets_only_the_first_envelope_of_a_message()
     {
         const int All = 1000;
         var self = _cluster.IdentityOf(0);
@@ -209,7 +209,7 @@ public sealed class ReplicaLinkTests : IDisposable
 
     /// <summary>A silo that stops tells its peers, and does not wait for those that are down.</summary>
     [Fact]
-    public async Task A_silo_that_stops_says_good_bye()
+    public async Task A_stopping_silo_closes_its_connections_gracefully()
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));

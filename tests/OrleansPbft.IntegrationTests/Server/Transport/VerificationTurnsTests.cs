@@ -10,7 +10,7 @@ namespace OrleansPbft.Server.Tests.Transport;
 public sealed class VerificationTurnsTests
 {
     [Fact]
-    public async Task A_connection_verifies_only_in_its_turn()
+    public async Task A_connection_waits_for_a_free_core_before_it_verifies_signatures()
     {
         var cancelled = TestContext.Current.CancellationToken;
         await using var port = await PortUnderTest.StartAsync();

@@ -63,7 +63,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
         _digests[request!.Id] = request.ComputeDigest();
         return new(request.Id, to, frame.Envelope)
         {
-            Operations = [.. request.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))],
+            Operations = [.. request.Operations.Select(static operation => Encoding.UTF8.GetString(operation.Span))],
         };
     }
 
@@ -75,7 +75,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
         );
         return new(new(read!.Client, SessionId.None, read.Number), to, frame.Envelope, IsRead: true)
         {
-            Operations = [.. read.Operations.Select(static one => Encoding.UTF8.GetString(one.Span))],
+            Operations = [.. read.Operations.Select(static operation => Encoding.UTF8.GetString(operation.Span))],
         };
     }
 

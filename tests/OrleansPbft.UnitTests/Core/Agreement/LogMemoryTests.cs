@@ -26,7 +26,7 @@ public sealed class LogMemoryTests
     }
 
     [Fact]
-    public void A_full_log_takes_no_second_proposal_for_a_slot()
+    public void A_full_log_refuses_a_second_proposal_for_a_slot()
     {
         Flood();
 
@@ -37,7 +37,7 @@ public sealed class LogMemoryTests
     }
 
     [Fact]
-    public void A_full_log_takes_the_next_proposal_and_those_that_others_commit()
+    public void A_full_log_still_accepts_the_next_proposal_and_proposals_that_others_commit()
     {
         Flood();
         var far = Full(Window);
@@ -71,7 +71,7 @@ public sealed class LogMemoryTests
 
     /// <summary>A replica that fetches a state goes on voting, although it executes nothing.</summary>
     [Fact]
-    public void Committed_batches_do_not_count()
+    public void Committed_batches_do_not_count_against_the_log_limit()
     {
         for (var sequence = 2; sequence <= Window; sequence++)
         {
@@ -83,7 +83,7 @@ public sealed class LogMemoryTests
     }
 
     [Fact]
-    public void A_batch_with_more_operations_than_a_correct_leader_takes_is_dropped()
+    public void A_batch_with_too_many_operations_is_dropped()
     {
         string[] operations = [.. Enumerable.Repeat("", BatchBytes / RequestQueue.OperationBytes)];
 
@@ -93,7 +93,7 @@ public sealed class LogMemoryTests
     }
 
     [Fact]
-    public void A_batch_that_has_lost_its_slot_is_dropped_with_the_view()
+    public void A_batch_is_dropped_with_its_view_if_another_batch_committed_in_its_slot()
     {
         var (lost, slot) = (Full(1), new Slot(new(4)));
         slot.Reset(lost.Sequence);

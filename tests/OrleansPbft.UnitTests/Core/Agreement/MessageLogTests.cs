@@ -129,7 +129,7 @@ public sealed class MessageLogTests
 
         Assert.Equal(
             [0, 2, 3],
-            checkpoints.FindCertificate(new(2))!.Checkpoints.Select(static one => one.Sender.Index)
+            checkpoints.FindCertificate(new(2))!.Checkpoints.Select(static checkpoint => checkpoint.Sender.Index)
         );
     }
 }

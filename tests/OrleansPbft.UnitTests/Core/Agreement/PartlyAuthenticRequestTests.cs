@@ -140,12 +140,12 @@ public sealed class PartlyAuthenticRequestTests
 
         while (said.TryDequeue(out var next))
         {
-            foreach (var backup in backups.Where(one => one != next.By))
+            foreach (var backup in backups.Where(replica => replica != next.By))
                 Step(backup, next.Input);
         }
 
-        Assert.All(backups, static one =>
-            Assert.Equal((4, 4), (one.Replica.StableCheckpoint.Value, one.Replica.LastExecuted.Value))
+        Assert.All(backups, static replica =>
+            Assert.Equal((4, 4), (replica.Replica.StableCheckpoint.Value, replica.Replica.LastExecuted.Value))
         );
 
         void Step(ReplicaUnderTest backup, in Input input)

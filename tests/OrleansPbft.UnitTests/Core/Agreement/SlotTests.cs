@@ -49,9 +49,9 @@ public sealed class SlotTests
     /// NEW-VIEW, because only that one proves that none of the entries dropped from Q has committed.
     /// </summary>
     [Fact]
-    public void The_latest_new_view_after_which_something_was_accepted_is_kept()
+    public void A_slot_keeps_the_latest_new_view_in_which_it_accepted_a_proposal()
     {
-        NewView Began(long view) => Claims.NewView(new(4), [.. Claims.Ignorant(3, from: 0, view)]);
+        NewView Began(long view) => Claims.NewView(new(4), [.. Claims.WithEmptyLogs(3, from: 0, view)]);
 
         _slot.AddToQ(Proposal(1, 3), Began(3));
         _slot.AddToQ(Proposal(2, 2), Began(2));

@@ -60,7 +60,7 @@ public sealed class ThresholdTests
 
     /// <summary>If a quorum of VIEW-CHANGEs allows no decision, one more VIEW-CHANGE may.</summary>
     [Fact]
-    public void One_more_view_change_can_decide_what_q_could_not()
+    public void An_additional_view_change_can_resolve_an_undecided_quorum()
     {
         var primary = new ReplicaUnderTest();
         Leave(primary);

@@ -24,7 +24,7 @@ public sealed class CheckpointJobTests
     }
 
     [Fact]
-    public void Later_batches_are_executed_meanwhile_and_do_not_change_the_digest()
+    public void Batches_executed_during_a_checkpoint_job_do_not_change_its_digest()
     {
         Assert.Empty(_replica.Broadcast<Checkpoint>());
         for (var sequence = 5; sequence <= 8; sequence++)

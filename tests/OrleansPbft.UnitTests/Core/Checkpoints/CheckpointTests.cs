@@ -85,7 +85,7 @@ public sealed class CheckpointTests
     /// A replica remembers checkpoints that the others reached first. They count when it gets there itself.
     /// </summary>
     [Fact]
-    public void Checkpoints_of_faster_peers_count_when_the_replica_gets_there()
+    public void Early_checkpoints_of_faster_peers_count_when_the_replica_reaches_them()
     {
         var ahead = new ReplicaUnderTest(self: 2);
         var their = RunTo(ahead, 4);

@@ -11,7 +11,7 @@ public sealed class FarCheckpointTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_replica_comes_back_though_the_others_reach_each_checkpoint_at_different_times(bool isStaggered)
+    public void A_replica_catches_up_although_its_peers_reach_checkpoints_at_different_times(bool isStaggered)
     {
         int[] lags = isStaggered ? [0, 1, 5, 9] : [0, 0, 0, 0]; // in batches, with a checkpoint every 4
         var cluster = new ClusterUnderTest(7, static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
@@ -38,10 +38,10 @@ public sealed class FarCheckpointTests
                 cluster.Cut.Clear();
             ordered++;
             cluster.Submit(Make.Request(i));
-            foreach (var one in held.Where(one => !IsEarly(one.To, one.Input.Vote)).ToArray())
+            foreach (var delayed in held.Where(message => !IsEarly(message.To, message.Input.Vote)).ToArray())
             {
-                held.Remove(one);
-                cluster.Give(one.To, one.Input);
+                held.Remove(delayed);
+                cluster.Give(delayed.To, delayed.Input);
             }
 
             cluster.Settle();
@@ -61,7 +61,7 @@ public sealed class FarCheckpointTests
     [Theory]
     [InlineData(0)]
     [InlineData(500)]
-    public void A_replica_comes_back_though_one_link_is_slow(int milliseconds)
+    public void A_replica_catches_up_although_one_link_is_slow(int milliseconds)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) });
         cluster.Delay = (from, to) => TimeSpan.FromMilliseconds((from, to) == (1, 3) ? milliseconds : 0);

@@ -46,7 +46,7 @@ public sealed class SplitTests
     [InlineData(5)]
     [InlineData(6)]
     [InlineData(7)]
-    public void No_f_replicas_can_feign_a_split(int replicas)
+    public void F_replicas_cannot_fake_a_split(int replicas)
     {
         var options = new ProtocolOptions { Cluster = new(replicas) };
         var (sequence, liars) = (new SequenceNumber(options.CheckpointInterval), options.Cluster.MaxFaulty);

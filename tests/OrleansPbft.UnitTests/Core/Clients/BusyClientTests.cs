@@ -173,7 +173,7 @@ public sealed class BusyClientTests
 
     /// <summary>A request counts as refused while the primary says so, or f + 1 replicas do.</summary>
     [Fact]
-    public void A_request_counts_as_refused_if_the_primary_or_f_plus_1_replicas_say_so()
+    public void A_request_counts_as_refused_if_the_primary_or_f_plus_1_replicas_refuse_it()
     {
         var number = Begin();
         Busy(number, sender: 2);

@@ -100,7 +100,7 @@ public sealed class ClientSessionTests
     /// The client believes a newer view only if f + 1 replicas name one, and never returns to an older view.
     /// </summary>
     [Fact]
-    public void One_replica_cannot_change_the_view_that_the_client_believes()
+    public void One_replica_cannot_change_the_view_of_a_client()
     {
         var number = _session.Begin(_now, _effects);
 
@@ -118,7 +118,7 @@ public sealed class ClientSessionTests
 
     /// <summary>The client believes the (f + 1)-th newest view, whichever replicas name it.</summary>
     [Fact]
-    public void The_client_believes_the_newest_view_that_f_plus_1_replicas_have_reached()
+    public void The_client_adopts_the_newest_view_that_f_plus_1_replicas_have_reached()
     {
         var number = _session.Begin(_now, _effects);
 
@@ -309,7 +309,7 @@ public sealed class ClientSessionTests
     /// Replies are ignored if they are for other clients, from strangers, or for numbers that were never sent.
     /// </summary>
     [Fact]
-    public void Replies_that_are_not_ours_are_ignored()
+    public void Replies_for_other_clients_for_unsent_requests_or_from_unknown_replicas_are_ignored()
     {
         var number = _session.Begin(_now, _effects);
         _effects.Clear();

@@ -10,7 +10,7 @@ public sealed class DisputeTests
     [InlineData(0)]
     [InlineData(3)]
     // The bytes encode one successful result of one byte, which differs for each replica.
-    public void A_Byzantine_replica_cannot_hide_it(int faulty) =>
+    public void A_Byzantine_replica_cannot_hide_a_nondeterministic_operation(int faulty) =>
         Assert.Equal(0, Find(i => i == faulty ? [0xFF] : [1, 0, 0, 0, 0, 1, 0, 0, 0, (byte)i]));
 
     [Theory]

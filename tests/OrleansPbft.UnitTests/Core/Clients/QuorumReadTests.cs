@@ -13,11 +13,11 @@ public sealed class QuorumReadTests
     [Fact]
     public void A_read_needs_q_answers_of_which_f_plus_1_are_equal()
     {
-        Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 1, "a")); // f + 1 equal answers, but only two in total
+        Assert.Equal(ReadAction.Wait, Answer(_read, 0, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 1, "a")); // f + 1 equal answers, but only two in total
         Assert.Null(_read.Accepted);
 
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "lie"));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 2, "lie"));
 
         Assert.Equal("a", Text(_read));
         Assert.Equal([0, 1], _read.Accepted!.Agreed.ToIndexes());
@@ -27,8 +27,8 @@ public sealed class QuorumReadTests
     public void Repeated_answers_of_one_replica_count_once()
     {
         for (var i = 0; i < 5; i++)
-            Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 1, "a"));
+            Assert.Equal(ReadAction.Wait, Answer(_read, 0, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 1, "a"));
     }
 
     [Fact]
@@ -37,19 +37,19 @@ public sealed class QuorumReadTests
         Answer(_read, 0, "old", executed: 4);
         Answer(_read, 1, "old", executed: 4);
 
-        Assert.Equal(ReadStep.Wait, Answer(_read, 2, "new", executed: 5));
-        Assert.Equal(ReadStep.Accept, Answer(_read, 3, "new", executed: 5));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 2, "new", executed: 5));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 3, "new", executed: 5));
 
         Assert.Equal("new", Text(_read));
         Assert.Equal(new SequenceNumber(5), _read.Accepted!.Sequence);
     }
 
     [Fact]
-    public void Equal_answers_of_different_age_agree_and_the_oldest_names_the_sequence()
+    public void Equal_answers_at_different_sequence_numbers_agree_and_report_the_oldest()
     {
         Answer(_read, 0, "same", executed: 7, prepared: 5);
         Answer(_read, 1, "same", executed: 5);
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "same", executed: 6, prepared: 5));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 2, "same", executed: 6, prepared: 5));
 
         Assert.Equal(new SequenceNumber(5), _read.Accepted!.Sequence);
         Assert.Equal([0, 1, 2], _read.Accepted.Agreed.ToIndexes());
@@ -60,9 +60,9 @@ public sealed class QuorumReadTests
     {
         Answer(_read, 3, "lie", executed: WireLimits.MaxNumber, prepared: WireLimits.MaxNumber);
         Answer(_read, 0, "a");
-        Assert.Equal(ReadStep.Wait, Answer(_read, 1, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 1, "a"));
 
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "a"));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 2, "a"));
 
         Assert.Equal("a", Text(_read));
         Assert.Equal(new SequenceNumber(5), _read.Accepted!.Sequence);
@@ -74,11 +74,11 @@ public sealed class QuorumReadTests
         // Replica 2 is ahead of the others, and more is prepared all the time.
         Answer(_read, 0, "v5", executed: 5, prepared: 6);
         Answer(_read, 1, "v5", executed: 5, prepared: 6);
-        Assert.Equal(ReadStep.Wait, Answer(_read, 2, "v6", executed: 6, prepared: 7));
-        Assert.Equal(ReadStep.Resend, Answer(_read, 3, "v5", executed: 5, prepared: 6));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 2, "v6", executed: 6, prepared: 7));
+        Assert.Equal(ReadAction.Resend, Answer(_read, 3, "v5", executed: 5, prepared: 6));
 
-        Assert.Equal(ReadStep.Wait, Answer(_read, 0, "v7", executed: 7, prepared: 9));
-        Assert.Equal(ReadStep.Accept, Answer(_read, 3, "v7", executed: 7, prepared: 9));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 0, "v7", executed: 7, prepared: 9));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 3, "v7", executed: 7, prepared: 9));
 
         Assert.Equal("v7", Text(_read));
     }
@@ -86,15 +86,15 @@ public sealed class QuorumReadTests
     [Fact]
     public void A_read_without_agreement_is_repeated_at_once_and_then_ordered()
     {
-        Assert.Equal(ReadStep.Wait, Answer(_read, 0, "a"));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 1, "b"));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 2, "c"));
-        Assert.Equal(ReadStep.Resend, Answer(_read, 3, "d"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 0, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 1, "b"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 2, "c"));
+        Assert.Equal(ReadAction.Resend, Answer(_read, 3, "d"));
 
         Answer(_read, 0, "a");
         Answer(_read, 1, "b");
-        Assert.Equal(ReadStep.Order, Answer(_read, 2, "c"));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 3, "a")); // the read is already over
+        Assert.Equal(ReadAction.Order, Answer(_read, 2, "c"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 3, "a")); // the read is already over
         Assert.Null(_read.Accepted);
     }
 
@@ -103,37 +103,37 @@ public sealed class QuorumReadTests
     {
         Answer(_read, 0, "a");
         Answer(_read, 1, "b");
-        Assert.Equal(ReadStep.Wait, Answer(_read, 2, "c"));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 2, "c"));
         Assert.Equal(Make.Noon.Plus(Pause), _read.Due);
 
-        Assert.Equal(ReadStep.Wait, _read.Tick(Make.Noon.Plus(Pause / 2)));
-        Assert.Equal(ReadStep.Resend, _read.Tick(Make.Noon.Plus(Pause)));
+        Assert.Equal(ReadAction.Wait, _read.Tick(Make.Noon.Plus(Pause / 2)));
+        Assert.Equal(ReadAction.Resend, _read.Tick(Make.Noon.Plus(Pause)));
         Assert.Equal(Make.Noon.Plus(Patience), _read.Due);
     }
 
     [Fact]
-    public void A_read_without_q_answers_is_ordered_when_patience_ends()
+    public void A_read_without_q_answers_is_ordered_after_its_time_out()
     {
         Answer(_read, 0, "a");
         Answer(_read, 1, "a");
         Assert.Equal(Make.Noon.Plus(Patience), _read.Due);
-        Assert.Equal(ReadStep.Wait, _read.Tick(Make.Noon.Plus(Patience / 2)));
+        Assert.Equal(ReadAction.Wait, _read.Tick(Make.Noon.Plus(Patience / 2)));
 
-        Assert.Equal(ReadStep.Order, _read.Tick(Make.Noon.Plus(Patience)));
-        Assert.Equal(ReadStep.Wait, Answer(_read, 2, "a"));
-        Assert.Equal(ReadStep.Wait, _read.Tick(Make.Noon.Plus(Patience * 2)));
+        Assert.Equal(ReadAction.Order, _read.Tick(Make.Noon.Plus(Patience)));
+        Assert.Equal(ReadAction.Wait, Answer(_read, 2, "a"));
+        Assert.Equal(ReadAction.Wait, _read.Tick(Make.Noon.Plus(Patience * 2)));
     }
 
     [Fact]
     public void Busy_replicas_are_asked_again_after_the_shortest_retry_hint()
     {
-        Assert.Equal(ReadStep.Wait, Busy(_read, 0, TimeSpan.FromMilliseconds(70)));
-        Assert.Equal(ReadStep.Wait, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
+        Assert.Equal(ReadAction.Wait, Busy(_read, 0, TimeSpan.FromMilliseconds(70)));
+        Assert.Equal(ReadAction.Wait, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
         Assert.Equal(Make.Noon.Plus(TimeSpan.FromMilliseconds(50)), _read.Due);
 
-        Assert.Equal(ReadStep.Resend, _read.Tick(_read.Due));
+        Assert.Equal(ReadAction.Resend, _read.Tick(_read.Due));
         Busy(_read, 0, TimeSpan.FromMilliseconds(70));
-        Assert.Equal(ReadStep.Order, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
+        Assert.Equal(ReadAction.Order, Busy(_read, 1, TimeSpan.FromMilliseconds(50)));
     }
 
     [Fact]
@@ -142,18 +142,21 @@ public sealed class QuorumReadTests
         Busy(_read, 0, TimeSpan.FromSeconds(1));
         Answer(_read, 1, "a");
         Answer(_read, 2, "a");
-        Assert.Equal(ReadStep.Accept, Answer(_read, 3, "a"));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 3, "a"));
     }
 
     [Theory]
     [InlineData(ExecutionStatus.Rejected, true)]
     [InlineData(ExecutionStatus.Failed, false)]
-    public void Only_what_the_service_rejects_as_a_query_is_ordered(ExecutionStatus status, bool isOrdered)
+    public void A_read_that_the_service_rejects_as_a_query_is_ordered_and_other_failures_are_not(
+        ExecutionStatus status,
+        bool isOrdered
+    )
     {
         foreach (var replica in new[] { 0, 1 })
             Answer(_read, replica, "", status: status);
 
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "", status: status));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 2, "", status: status));
         Assert.True(OperationResults.TryRead(_read.Accepted!.Results, out var results));
         Assert.Equal(isOrdered, QuorumRead.NeedsOrdering(results));
     }
@@ -169,15 +172,15 @@ public sealed class QuorumReadTests
     }
 
     [Fact]
-    public void Answers_to_other_reads_or_from_strangers_are_ignored()
+    public void Answers_to_other_reads_or_from_unknown_replicas_are_ignored()
     {
         Answer(_read, 0, "a");
         Answer(_read, 1, "a");
 
-        Assert.Equal(ReadStep.Wait, _read.OnReply(Make.Noon, Reply(2, "a", number: 8)));
-        Assert.Equal(ReadStep.Wait, _read.OnReply(Make.Noon, Reply(2, "a", client: 2)));
-        Assert.Equal(ReadStep.Wait, _read.OnReply(Make.Noon, Reply(4, "a")));
-        Assert.Equal(ReadStep.Accept, Answer(_read, 2, "a"));
+        Assert.Equal(ReadAction.Wait, _read.OnReply(Make.Noon, Reply(2, "a", number: 8)));
+        Assert.Equal(ReadAction.Wait, _read.OnReply(Make.Noon, Reply(2, "a", client: 2)));
+        Assert.Equal(ReadAction.Wait, _read.OnReply(Make.Noon, Reply(4, "a")));
+        Assert.Equal(ReadAction.Accept, Answer(_read, 2, "a"));
     }
 
     [Fact]
@@ -185,7 +188,7 @@ public sealed class QuorumReadTests
     {
         var read = New(replicas: 1);
 
-        Assert.Equal(ReadStep.Accept, Answer(read, 0, "a"));
+        Assert.Equal(ReadAction.Accept, Answer(read, 0, "a"));
     }
 
     [Fact]
@@ -193,9 +196,9 @@ public sealed class QuorumReadTests
     {
         var read = NewPartial();
         Answer(read, 0, "a");
-        Assert.Equal(ReadStep.Wait, Answer(read, 1, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(read, 1, "a"));
 
-        Assert.Equal(ReadStep.Accept, read.OnReply(Make.Noon, Probed(2)));
+        Assert.Equal(ReadAction.Accept, read.OnReply(Make.Noon, Probed(2)));
         Assert.Equal(read.Executors, read.Accepted!.Agreed);
     }
 
@@ -207,13 +210,13 @@ public sealed class QuorumReadTests
         var read = NewPartial();
         read.OnReply(Make.Noon, Probed(2, prepared));
         read.OnReply(Make.Noon, Probed(3, prepared));
-        Assert.Equal(ReadStep.Wait, Answer(read, 0, "a"));
+        Assert.Equal(ReadAction.Wait, Answer(read, 0, "a"));
 
-        Assert.Equal(ReadStep.Resend, Answer(read, 1, second));
+        Assert.Equal(ReadAction.Resend, Answer(read, 1, second));
 
         Answer(read, 2, "b", executed: 6);
         read.OnReply(Make.Noon, Probed(2, prepared: 7)); // a repeated probe must not displace the results
-        Assert.Equal(ReadStep.Accept, Answer(read, 3, "b", executed: 6));
+        Assert.Equal(ReadAction.Accept, Answer(read, 3, "b", executed: 6));
     }
 
     /// <summary>Correct replicas answer in 1 ms, and the client waits 20 ms more for a missing executor.</summary>
@@ -236,7 +239,7 @@ public sealed class QuorumReadTests
             if (read.Accepted is not null)
                 continue;
             now = Instant.Min(faultyAt, read.Due);
-            if ((now == faultyAt ? read.OnReply(now, Reply(3, answer)) : read.Tick(now)) == ReadStep.Resend)
+            if ((now == faultyAt ? read.OnReply(now, Reply(3, answer)) : read.Tick(now)) == ReadAction.Resend)
                 AskCorrect(read, cluster.All);
             Assert.Equal("a", Text(read));
         }
@@ -283,7 +286,7 @@ public sealed class QuorumReadTests
         );
     }
 
-    private static ReadStep Answer(
+    private static ReadAction Answer(
         QuorumRead read,
         int replica,
         string text,
@@ -293,7 +296,7 @@ public sealed class QuorumReadTests
         long view = 0
     ) => read.OnReply(Make.Noon, Reply(replica, text, executed, prepared, status, view));
 
-    private static ReadStep Busy(QuorumRead read, int replica, TimeSpan after) =>
+    private static ReadAction Busy(QuorumRead read, int replica, TimeSpan after) =>
         read.OnReply(
             Make.Noon,
             new(default, Make.Client(), 7, new(5), new(5), ReadStatus.Busy, RetryHint.Encode(after), new(replica))

@@ -19,7 +19,7 @@ public sealed class RemovedClientTests
     [Trait("Category", "Long")]
     [InlineData(4)]
     [InlineData(7)]
-    public void Removing_a_client_costs_no_correct_primary_its_view(int replicas)
+    public void Removing_a_client_causes_no_view_change(int replicas)
     {
         var cluster = Start(replicas, held: Enumerable.Range(0, replicas).TakeLast(((replicas - 1) / 3) + 1));
 
@@ -112,8 +112,8 @@ public sealed class RemovedClientTests
         cluster.AllowAll();
         cluster.Pass(cluster[3].Options.RequestTimeout);
 
-        var answers = cluster.Log.Where(static one => one.Effect.Kind == EffectKind.AnswerRead);
-        Assert.Equal([Make.Client(Operator)], answers.Select(static one => one.Effect.ReadReplyMessage.Client));
+        var answers = cluster.Log.Where(static entry => entry.Effect.Kind == EffectKind.AnswerRead);
+        Assert.Equal([Make.Client(Operator)], answers.Select(static entry => entry.Effect.ReadReplyMessage.Client));
     }
 
     private ClientRegister CreateList(int replica)

@@ -57,7 +57,7 @@ public sealed class SessionIdSourceTests
 
     /// <summary>The agreed time stands still while a cluster is idle.</summary>
     [Fact]
-    public void An_old_time_in_a_refusal_that_was_not_ordered_does_not_set_the_client_back()
+    public void An_old_time_in_an_unordered_refusal_does_not_set_back_the_client_clock()
     {
         _ids.Learn(Refusal(ReplyStatus.SessionExpired, AgreedTimeEncoding.Encode(At(0), Options)), At(3600));
 

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core.Tests;
 public sealed class SharedRequestTests
 {
     [Fact]
-    public void A_refusal_keeps_its_reason_beside_results_that_nearly_fill_the_reply()
+    public void A_refusal_keeps_its_reason_when_other_results_nearly_fill_the_reply()
     {
         var backup = new ReplicaUnderTest(configure: static o =>
             o with

@@ -8,15 +8,6 @@ namespace OrleansPbft.Core.Tests;
 /// </summary>
 public sealed partial class LinkTests
 {
-    private static readonly string[] SkippedFolders =
-    [
-        ".git",
-        "artifacts",
-        "bin",
-        "obj",
-        "node_modules",
-        "StrykerOutput",
-    ];
     private static readonly string[] SourceExtensions =
     [
         ".cs",
@@ -29,8 +20,10 @@ public sealed partial class LinkTests
         ".html",
         ".sh",
         ".txt",
+        ".yml",
+        ".yaml",
     ];
-    private static readonly string[] AllFiles = [.. FilesBelow(Repository.Root)];
+    private static readonly string[] AllFiles = [.. Repository.FilesBelow(Repository.Root)];
 
     [Fact]
     public void Every_relative_link_and_anchor_exists()
@@ -59,10 +52,42 @@ public sealed partial class LinkTests
         AssertAllExist([.. mentions]);
     }
 
+    [Fact]
+    public void Every_page_and_section_that_a_message_names_exists()
+    {
+        var pages = Repository.FilesBelow(Path.Combine(Repository.Root, "docs"), "*.md").ToList();
+        var mentions =
+            from file in AllFiles
+            where SourceExtensions.Contains(Path.GetExtension(file)) || Path.GetExtension(file) == ".md"
+            from match in DocsCommand().Matches(File.ReadAllText(file))
+            let page = pages.Find(page => Path.GetFileNameWithoutExtension(page) == match.Groups["page"].Value)
+            let section = match.Groups["section"]
+            select (file, match.Value, page is not null && (!section.Success || Exists(page, $"#{section}")));
+
+        AssertAllExist([.. mentions]);
+    }
+
+    /// <summary>A package's user has no clone. The site checks the comments of the public API in the same way.</summary>
+    [Fact]
+    public void No_message_names_a_path_of_the_repository()
+    {
+        string[] shipped = ["src", "client", "deploy/grafana", "deploy/prometheus", "eng/packages"];
+        var messages =
+            from folder in shipped
+            from file in Repository.FilesBelow(Path.Combine(Repository.Root, folder))
+            where Path.GetExtension(file) is ".cs" or ".html" or ".js" or ".json" or ".md" or ".yml"
+            where !file.Contains("OrleansPbft.TypeScript", StringComparison.Ordinal)
+            from line in File.ReadLines(file)
+            where DocumentPath().IsMatch(line) && line.TrimStart() is not (['/', '/', ..] or ['#', ' ', ..])
+            select $"{Path.GetFileName(file)}: {line.Trim()}";
+
+        Assert.Empty(messages);
+    }
+
     /// <summary>Shows that the check can fail.</summary>
     [Theory]
     [InlineData("CONTRIBUTING.md#the-first-day", true)]
-    [InlineData("#your-own-grains", true)]
+    [InlineData("#break-it", true)]
     [InlineData("samples/Bank", true)]
     [InlineData("CONTRIBUTING.md#no-such-heading", false)]
     [InlineData("#no-such-heading", false)]
@@ -73,8 +98,8 @@ public sealed partial class LinkTests
     private static void AssertAllExist((string File, string Target, bool Exists)[] references)
     {
         var broken = references
-            .Where(static one => !one.Exists)
-            .Select(static one => $"{Path.GetRelativePath(Repository.Root, one.File)}: {one.Target}")
+            .Where(static reference => !reference.Exists)
+            .Select(static reference => $"{Path.GetRelativePath(Repository.Root, reference.File)}: {reference.Target}")
             .ToArray();
 
         Assert.True(broken.Length == 0, string.Join('\n', broken));
@@ -100,21 +125,14 @@ public sealed partial class LinkTests
 
     private static string ReadProse(string page) => CodeBlock().Replace(File.ReadAllText(page), "");
 
-    private static IEnumerable<string> FilesBelow(string folder) =>
-        Directory
-            .EnumerateFiles(folder)
-            .Concat(
-                Directory
-                    .EnumerateDirectories(folder)
-                    .Where(static child => !SkippedFolders.Contains(Path.GetFileName(child)))
-                    .SelectMany(FilesBelow)
-            );
-
     [GeneratedRegex(@"\]\((?<target>[^)\s]+)\)|\b(?:src|href)=""(?<target>[^""]+)""")]
     private static partial Regex Link();
 
     [GeneratedRegex(@"\bdocs/[\w/-]+\.md(?:#[\w-]+)?")]
     private static partial Regex DocumentPath();
+
+    [GeneratedRegex(@"\bpbft docs (?<page>[a-z][a-z-]*)(?: (?<section>[a-z\d-]+))?(?=['`<""])")]
+    private static partial Regex DocsCommand();
 
     [GeneratedRegex(@"^#+ (?<text>[^\r\n]+)", RegexOptions.Multiline)]
     private static partial Regex Heading();

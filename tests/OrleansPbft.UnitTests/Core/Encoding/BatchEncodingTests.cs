@@ -19,7 +19,7 @@ public sealed class BatchEncodingTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(4)]
-    public void A_batch_reads_as_it_was_written(int count)
+    public void A_batch_round_trips(int count)
     {
         var envelopes = Enumerable.Range(0, count).Select(i => new byte[i * 100]).ToArray();
         var batch = Encode(1_700_000_000_000_000, envelopes);

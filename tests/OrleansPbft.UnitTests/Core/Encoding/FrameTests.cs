@@ -16,10 +16,10 @@ public sealed class FrameTests
         byte[] message = [.. Frame(new byte[] { 1 }, to: 0), .. Frame(Array.Empty<byte>(), to: 3)];
         var reader = new WireReader(message);
 
-        Assert.Equal(RejectReason.None, LinkFrame.TryRead(ref reader, 4, 100, out var first, out var one));
+        Assert.Equal(RejectReason.None, LinkFrame.TryRead(ref reader, 4, 100, out var first, out var envelope));
         Assert.Equal(RejectReason.None, LinkFrame.TryRead(ref reader, 4, 100, out var second, out var none));
 
-        Assert.Equal((0, 1, 3, 0, 0), (first.Index, one.Length, second.Index, none.Length, reader.Remaining));
+        Assert.Equal((0, 1, 3, 0, 0), (first.Index, envelope.Length, second.Index, none.Length, reader.Remaining));
     }
 
     [Theory]
@@ -128,7 +128,7 @@ public sealed class FrameTests
 
     /// <summary>All the room can be used, but not one byte more.</summary>
     [Fact]
-    public void Room_is_counted_to_the_byte()
+    public void Queue_capacity_is_counted_to_the_byte()
     {
         var frames = new OutgoingFrames(maxBytes: LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5));
         Assert.True(frames.TryAdd(new(0), new byte[10]));

@@ -6,7 +6,7 @@ public sealed class WireReaderTests
     private static readonly Digest SomeDigest = Digest.Of("digest"u8);
 
     [Fact]
-    public void Fields_read_as_they_were_written()
+    public void Fields_round_trip()
     {
         var reader = new WireReader(Written());
 

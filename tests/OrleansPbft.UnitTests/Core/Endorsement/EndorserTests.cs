@@ -143,7 +143,7 @@ public sealed class EndorserTests : DraftTestBase
     }
 
     [Fact]
-    public void A_request_beyond_the_tried_calls_cannot_be_failed()
+    public void A_primary_cannot_fail_a_request_beyond_the_call_limit_of_a_draft()
     {
         var many = new Request(
             Call(1).Id,
@@ -165,7 +165,7 @@ public sealed class EndorserTests : DraftTestBase
             MaxOperationsPerRequest = 3,
             MaxResultBytes = 1024,
         };
-        var state = new ReplicatedState(options, default, new Lottery(static () => new byte[1000]));
+        var state = new ReplicatedState(options, default, new RandomRowService(static () => new byte[1000]));
         var trial = state.TryCreateTrial(DraftOf(1, Make.Request(1, operations: ["a", "b", "c"])).Batch)!;
 
         trial.Run(monitor: null);

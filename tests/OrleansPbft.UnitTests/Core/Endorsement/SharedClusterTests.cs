@@ -24,7 +24,7 @@ public sealed class SharedClusterTests : DraftTestBase
     [InlineData(200, 40)]
     [InlineData(900, 40)]
     [InlineData(200, 1, Traits = ["Category", "Nightly"])]
-    public void Two_busy_clients_get_about_half_each_whatever_their_turns_take(int first, int second)
+    public void Two_busy_clients_get_about_half_each_however_long_their_calls_take(int first, int second)
     {
         Load[] loads = [new(first, Calls: 30), new(second, Calls: 4)];
 
@@ -36,7 +36,7 @@ public sealed class SharedClusterTests : DraftTestBase
     }
 
     [Fact]
-    public void The_sender_of_long_calls_waits_even_for_a_light_client()
+    public void A_client_with_long_calls_yields_even_to_a_light_client()
     {
         var beside = Run(new(Milliseconds: 900, Calls: 1), Light);
 

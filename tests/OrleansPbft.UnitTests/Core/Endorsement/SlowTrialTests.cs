@@ -58,7 +58,7 @@ public sealed class SlowTrialTests : DraftTestBase
     }
 
     [Fact]
-    public void A_time_out_goes_on_after_a_trial_where_it_had_stopped()
+    public void A_time_out_resumes_after_a_trial_where_it_had_stopped()
     {
         var quarter = _backup.Options.RequestTimeout / 4;
         _backup.Tick(2 * quarter);

@@ -46,7 +46,7 @@ public sealed class VerdictTests
     [InlineData(5)]
     [InlineData(6)]
     [InlineData(7)]
-    public void Whatever_liars_endorse_there_is_a_verdict_that_backups_accept(int replicas)
+    public void Byzantine_endorsements_never_prevent_a_verdict_that_backups_accept(int replicas)
     {
         var (cluster, random) = (new ClusterSize(replicas), new Prng((ulong)replicas));
         using var wire = new PlainWire(new() { Cluster = cluster });
@@ -114,7 +114,7 @@ public sealed class VerdictTests
     [InlineData(5, "- - -", true)]
     [InlineData(7, "- - - - ab", true)]
     [InlineData(7, "- - - - ab xy", false)]
-    public void A_failure_is_avoidable_while_f_plus_1_may_still_finish_a_sound_call(
+    public void A_failure_is_avoidable_while_f_plus_1_replicas_may_still_finish_a_correct_call(
         int replicas,
         string words,
         bool isAvoidable

@@ -160,7 +160,7 @@ public sealed class ExactlyOnceTests
             cluster.Forward(Make.Request(200), from: 3, to);
         cluster.Pass(2 * cluster[0].Options.RequestTimeout);
 
-        Assert.All(cluster.Members, static one => Assert.Equal(0, one.Replica.Pending));
+        Assert.All(cluster.Members, static member => Assert.Equal(0, member.Replica.Pending));
         Assert.Empty(cluster.BroadcastBy<Suspect>(1));
     }
 

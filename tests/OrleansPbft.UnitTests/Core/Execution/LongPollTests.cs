@@ -18,7 +18,7 @@ public sealed class LongPollTests
     }
 
     [Fact]
-    public void One_client_gets_half_of_the_room_and_expired_reads_give_theirs_back()
+    public void One_client_gets_half_of_the_capacity_and_expired_reads_release_theirs()
     {
         Assert.Equal([true, true, false], [Add(1, 1, ["a"]), Add(1, 2, ["a"]), Add(1, 3, ["a"])]);
         Assert.Equal([true, true, false], [Add(2, 4, ["a"]), Add(3, 5, ["a"]), Add(4, 6, ["a"])]);
@@ -30,5 +30,5 @@ public sealed class LongPollTests
     private bool Add(uint client, long number, string[] topics, TimeSpan after = default) =>
         _polls.TryAdd(new(new(client), number, [], default), topics, default, Make.Noon.Plus(after));
 
-    private long[] Take(string[]? topics) => [.. _polls.Take(topics).Select(static one => one.Read.Number)];
+    private long[] Take(string[]? topics) => [.. _polls.Take(topics).Select(static poll => poll.Read.Number)];
 }

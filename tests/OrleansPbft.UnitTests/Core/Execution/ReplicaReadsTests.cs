@@ -66,7 +66,7 @@ public sealed class ReplicaReadsTests
     }
 
     [Fact]
-    public void One_client_gets_half_of_the_room_for_waiting_reads_and_then_a_hint()
+    public void One_client_gets_half_of_the_capacity_for_waiting_reads_and_then_a_retry_hint()
     {
         var replica = new ReplicaUnderTest(configure: static options =>
             options with

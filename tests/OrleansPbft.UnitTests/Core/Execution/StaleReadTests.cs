@@ -22,7 +22,7 @@ public sealed class StaleReadTests
         var stale = 0;
         foreach (var correct in PropertyCheck.Cases(StatesOfThree()))
         {
-            var frontier = Frontier(correct);
+            var frontier = HighestExecuted(correct);
             foreach (var lie in Lies())
             {
                 foreach (var order in Orders)
@@ -62,7 +62,7 @@ public sealed class StaleReadTests
             .Count(correct =>
                 correct
                     .GroupBy(static state => state.Executed)
-                    .Any(group => group.Count() >= 2 && group.Key < Frontier(correct))
+                    .Any(group => group.Count() >= 2 && group.Key < HighestExecuted(correct))
             );
 
         Assert.True(stale > 0);
@@ -70,7 +70,7 @@ public sealed class StaleReadTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Reads_never_go_back_whatever_faulty_or_slow_replicas_do()
+    public void Reads_are_monotonic_despite_faulty_or_slow_replicas()
     {
         var accepted = 0;
         PropertyCheck.Holds(
@@ -119,13 +119,13 @@ public sealed class StaleReadTests
     /// <summary>All possible states of three correct replicas with up to 2 executed and 3 prepared.</summary>
     private static IEnumerable<State[]> StatesOfThree()
     {
-        State[] each =
+        State[] candidates =
         [
             .. from e in Enumerable.Range(0, 3) from p in Enumerable.Range(e, 4 - e) select new State(e, p),
         ];
-        return from a in each
-            from b in each
-            from c in each
+        return from a in candidates
+            from b in candidates
+            from c in candidates
             let states = new[] { a, b, c }
             where IsPossible(states, new(4))
             select states;
@@ -159,7 +159,7 @@ public sealed class StaleReadTests
     /// <summary>
     /// The highest number that any correct replica has executed. A client can know that this is done.
     /// </summary>
-    private static long Frontier(IEnumerable<State> correct) => correct.Max(static state => state.Executed);
+    private static long HighestExecuted(IEnumerable<State> correct) => correct.Max(static state => state.Executed);
 
     private static ReadReply Truth(int replica, State state) =>
         QuorumReadTests.Reply(
@@ -196,7 +196,7 @@ public sealed class StaleReadTests
             while (_next < _choices.Length)
             {
                 Move();
-                var frontier = Frontier(_states);
+                var frontier = HighestExecuted(_states);
                 var read = QuorumReadTests.New(_size.Replicas);
                 var named = _states.Select(static state => state.Prepared).ToArray(); // when the read arrived
                 for (var i = 0; i < 4 * _size.Replicas && read.Accepted is null; i++)
@@ -216,7 +216,7 @@ public sealed class StaleReadTests
                     continue;
                 accepted++;
                 var value = long.Parse(QuorumReadTests.Text(read), System.Globalization.CultureInfo.InvariantCulture);
-                Assert.InRange(value, frontier, Frontier(_states));
+                Assert.InRange(value, frontier, HighestExecuted(_states));
                 Assert.True(read.Accepted.Sequence.Value <= value);
             }
 
@@ -239,7 +239,7 @@ public sealed class StaleReadTests
             {
                 var i = Choose(_states.Length);
                 var state = _states[i];
-                var most = Frontier(_states);
+                var most = HighestExecuted(_states);
                 if (Choose(3) == 0)
                 {
                     _states[i] = new(most, Math.Max(state.Prepared, most)); // it catches up, in whatever way

@@ -27,7 +27,9 @@ public sealed class AdaptiveBatchingTests
             for (var taken = 0; taken < 2 && stream.TryDequeue(out var request); taken++)
                 cluster.Submit(request, to: 0);
             cluster.Pass(Step, step: Step);
-            batches.AddRange(cluster.Events(0, ProtocolEventKind.Proposed).Select(static one => one.Requests));
+            batches.AddRange(
+                cluster.Events(0, ProtocolEventKind.Proposed).Select(static proposed => proposed.Requests)
+            );
             foreach (var reply in cluster.RepliesOf(1))
                 stream.Enqueue(Next(reply));
         }
@@ -42,7 +44,7 @@ public sealed class AdaptiveBatchingTests
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void A_trickle_of_one_client_costs_the_others_about_half()
+    public void A_client_that_trickles_requests_costs_the_others_about_half_their_throughput()
     {
         Assert.InRange(Answers(isAttacked: true) / (double)Answers(isAttacked: false), 0.45, 1);
 

@@ -28,7 +28,11 @@ public sealed class BatchWaitTests : LeaderTestBase
     [InlineData(1, 3, 1)]
     [InlineData(1, 2, 0)]
     [InlineData(2, 3, 0)]
-    public void The_wait_for_a_client_ends_once_its_callers_are_back(int client, int operations, int proposals)
+    public void The_wait_for_a_client_ends_once_its_callers_have_sent_new_requests(
+        int client,
+        int operations,
+        int proposals
+    )
     {
         Leader = new(new(0), Options with { MaxBatchSize = 100 });
         Lead();

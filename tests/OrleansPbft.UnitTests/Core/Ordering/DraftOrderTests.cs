@@ -5,10 +5,7 @@ public sealed class DraftOrderTests
     [Theory]
     [InlineData(100_000, 1)]
     [InlineData(100, 2)]
-    public void The_client_that_has_used_up_the_room_or_else_the_time_comes_last_in_the_next_draft(
-        int firstBytes,
-        uint last
-    )
+    public void The_client_that_exhausted_the_size_or_time_limit_comes_last_in_the_next_draft(int firstBytes, uint last)
     {
         var (order, services) = (new DraftOrder(), new EndorsedServices(Index: 0, Count: 1, MaxCalls: 1024));
         var draft = BatchEncoding.Encode(new Instant(1), [RequestOf(1), RequestOf(2), RequestOf(3)]);
@@ -28,7 +25,7 @@ public sealed class DraftOrderTests
     }
 
     [Fact]
-    public void Undecided_requests_lead_one_draft_each_and_the_oldest_comes_first()
+    public void Each_undecided_request_heads_one_draft_oldest_first()
     {
         var (order, services) = (new DraftOrder(), new EndorsedServices(Index: 0, Count: 1, MaxCalls: 1024));
 

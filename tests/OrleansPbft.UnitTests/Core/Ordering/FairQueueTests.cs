@@ -92,7 +92,7 @@ public sealed class FairQueueTests
 
     /// <summary>While others wait, a client keeps its debt even if it asks for nothing for a moment.</summary>
     [Fact]
-    public void A_client_that_sends_large_requests_one_at_a_time_pays_for_them_too()
+    public void A_client_is_charged_for_large_requests_even_if_it_sends_them_one_at_a_time()
     {
         const int Large = 8 * RequestQueue.TurnBytes;
         for (var i = 1; i <= 100; i++)
@@ -114,7 +114,7 @@ public sealed class FairQueueTests
     /// Debts are owed to clients that wait. If nobody waits, there are no debts, and nothing is kept.
     /// </summary>
     [Fact]
-    public void Debts_end_when_the_queue_is_empty()
+    public void Debts_are_cleared_when_the_queue_is_empty()
     {
         Add(client: 1, session: 1, number: 1, bytes: 100 * RequestQueue.TurnBytes);
         Assert.Equal(1, _queue.Take().Id.Number);

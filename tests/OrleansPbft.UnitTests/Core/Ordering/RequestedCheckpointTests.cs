@@ -29,11 +29,11 @@ public sealed class RequestedCheckpointTests
         _cluster.Pass(2 * Pause);
 
         AssertPosition(executed: Interval, stable: Interval);
-        Assert.Equal(2, _cluster.BroadcastBy<PrePrepare>(0).Sum(static one => one.Batch.Requests.Length));
+        Assert.Equal(2, _cluster.BroadcastBy<PrePrepare>(0).Sum(static proposal => proposal.Batch.Requests.Length));
     }
 
     [Fact]
-    public void The_next_request_waits_for_a_pause_and_other_calls_do_not()
+    public void A_second_checkpoint_request_waits_for_a_pause_and_other_calls_do_not()
     {
         Submit(new RequestCheckpoint("a"));
 
@@ -47,7 +47,7 @@ public sealed class RequestedCheckpointTests
     }
 
     [Fact]
-    public void The_next_primary_finishes_what_the_last_one_began()
+    public void The_next_primary_completes_a_requested_checkpoint()
     {
         _cluster.Loses = static (from, _, input) =>
             from == 0 && input is { Kind: InputKind.PrePrepare, PrePrepare.Sequence.Value: > 5 };
@@ -68,7 +68,7 @@ public sealed class RequestedCheckpointTests
     }
 
     private void AssertPosition(long executed, long stable) =>
-        Assert.All(_cluster.Members, one =>
-            Assert.Equal((executed, stable), (one.Replica.LastExecuted.Value, one.Replica.StableCheckpoint.Value))
+        Assert.All(_cluster.Members, member =>
+            Assert.Equal((executed, stable), (member.Replica.LastExecuted.Value, member.Replica.StableCheckpoint.Value))
         );
 }

@@ -14,10 +14,7 @@ public sealed class WorkTests
     [InlineData("failures", 4)]
     [InlineData("results", 41)]
     [InlineData("misfits", 32)]
-    public void Once_a_client_has_caused_enough_work_in_a_batch_its_other_requests_are_deferred(
-        string kind,
-        int executed
-    )
+    public void Requests_beyond_the_work_limit_of_a_client_are_deferred(string kind, int executed)
     {
         var backup = new ReplicaUnderTest(
             configure: static o => o with { MaxBatchBytes = 8 << 20 },
@@ -32,7 +29,7 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void What_was_deferred_is_executed_once_in_a_later_batch()
+    public void A_deferred_request_is_executed_once_in_a_later_batch()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
         var late = Make.Request(5, operations: "late");
@@ -49,7 +46,7 @@ public sealed class WorkTests
     /// costly requests before it, and backups would see nothing wrong.
     /// </summary>
     [Fact]
-    public void The_work_of_another_client_defers_nothing()
+    public void The_work_of_one_client_defers_no_request_of_another_client()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
 
@@ -66,7 +63,7 @@ public sealed class WorkTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void Replicas_keep_what_was_deferred_and_blame_nobody(int to)
+    public void Replicas_keep_deferred_requests_and_do_not_suspect_the_primary(int to)
     {
         var cluster = new ClusterUnderTest(configure: static o =>
             o with
@@ -94,7 +91,7 @@ public sealed class WorkTests
     /// checkpoint.
     /// </summary>
     [Fact]
-    public void Requests_wait_for_the_next_checkpoint_once_the_changes_since_the_last_weigh_too_much()
+    public void Requests_are_deferred_to_the_next_checkpoint_once_the_change_set_is_too_large()
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { MaxChangedWeight = 1 });
 
@@ -107,7 +104,7 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void The_leader_proposes_all_batches_that_would_defer_their_requests_at_once_and_empty()
+    public void The_leader_proposes_empty_batches_at_once_while_requests_would_be_deferred()
     {
         var leader = new Leader(new(0), new() { Cluster = new(4) });
         var output = new EffectBuffer();
@@ -131,7 +128,7 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void A_batch_does_not_begin_once_the_changes_before_it_weigh_too_much()
+    public void A_batch_executes_no_request_if_the_change_set_is_already_too_large()
     {
         var backup = new ReplicaUnderTest(
             configure: static o => o with { MaxChangedWeight = 10_000 }, // the limit within a batch is not reached
@@ -146,7 +143,7 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void A_batch_ends_early_once_its_own_changes_weigh_far_too_much()
+    public void A_batch_ends_early_once_its_own_changes_are_far_too_large()
     {
         var backup = new ReplicaUnderTest(
             configure: static o => o with { MaxChangedWeight = 20_000 },
@@ -166,7 +163,7 @@ public sealed class WorkTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public void What_was_deferred_goes_before_younger_requests(int to)
+    public void Deferred_requests_precede_newer_requests(int to)
     {
         var cluster = new ClusterUnderTest(configure: static o =>
             o with
@@ -190,7 +187,7 @@ public sealed class WorkTests
     }
 
     [Fact]
-    public void A_primary_tells_its_leader_what_was_deferred()
+    public void A_primary_reports_deferred_requests_to_its_leader()
     {
         var primary = new ReplicaUnderTest(self: 0, configure: static o =>
             o with
@@ -216,7 +213,7 @@ public sealed class WorkTests
     /// links between replicas.
     /// </summary>
     [Fact]
-    public void What_was_deferred_does_not_fill_batch_after_batch()
+    public void Deferred_requests_are_not_repeated_in_every_batch()
     {
         var cluster = new ClusterUnderTest(configure: static o =>
             o with

@@ -16,7 +16,7 @@ public sealed class FullWindowCensorTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_primary_cannot_shut_out_a_client_by_keeping_its_window_full(bool isNothing)
+    public void A_primary_cannot_censor_a_client_by_keeping_its_window_full(bool isNothing)
     {
         var cluster = new ClusterUnderTest(configure: static o => o with { CheckpointInterval = 128, LogWindow = 256 })
         {

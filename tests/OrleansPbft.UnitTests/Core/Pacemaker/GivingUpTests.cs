@@ -12,7 +12,7 @@ public sealed class GivingUpTests
     [InlineData(6)]
     [InlineData(7)]
     [InlineData(10)]
-    public void A_replica_leaves_when_q_have_given_up_the_view_and_not_before(int replicas)
+    public void A_replica_leaves_a_view_only_when_q_replicas_have_given_it_up(int replicas)
     {
         var backup = new ReplicaUnderTest(1, replicas);
         backup.StepAll(Enumerable.Range(2, replicas - 2).Select(static i => new Suspect(View.Initial, new(i))));
@@ -26,7 +26,7 @@ public sealed class GivingUpTests
     }
 
     [Fact]
-    public void A_replica_that_gave_up_a_view_works_on_in_it_and_stands_by_that_after_a_crash()
+    public void A_replica_that_gave_up_a_view_keeps_voting_and_remembers_giving_up_after_a_crash()
     {
         var backup = new ReplicaUnderTest();
         backup.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
@@ -74,7 +74,7 @@ public sealed class GivingUpTests
 
     /// <summary>Unlike a suspicion, giving up a view never expires.</summary>
     [Fact]
-    public void Giving_up_counts_however_old_it_is()
+    public void Giving_up_a_view_never_expires()
     {
         var backup = new ReplicaUnderTest();
         backup.Step(Claims.GivesUp(2) with { At = Make.Noon.Plus(-TimeSpan.FromDays(20)) });
@@ -110,7 +110,7 @@ public sealed class GivingUpTests
     [Trait("Category", "Long")]
     [InlineData(4)]
     [InlineData(7, Traits = ["Category", "Nightly", "Category", "Sweep"])]
-    public void Nobody_follows_Byzantine_replicas_that_wait_in_a_later_view(int n)
+    public void No_replica_follows_Byzantine_replicas_into_a_later_view(int n)
     {
         var cluster = new ClusterUnderTest(n);
         var correct = n - ((n - 1) / 3);
@@ -161,7 +161,9 @@ public sealed class GivingUpTests
         cluster.Drop(MessageKind.Request, from: 2);
         cluster.Submit(Make.Request(1), to: 2);
         Assert.True(
-            cluster.Pass(TimeSpan.FromSeconds(10), () => cluster.BroadcastBy<Suspect>(2).Any(static one => one.IsFinal))
+            cluster.Pass(TimeSpan.FromSeconds(10), () =>
+                cluster.BroadcastBy<Suspect>(2).Any(static suspect => suspect.IsFinal)
+            )
         );
 
         cluster.Cut.UnionWith(faulty);
@@ -177,7 +179,7 @@ public sealed class GivingUpTests
     /// send a STATUS.
     /// </summary>
     [Fact]
-    public void A_replica_that_left_is_joined_though_all_that_made_it_leave_was_lost_to_the_others()
+    public void Peers_follow_a_replica_that_left_a_view_although_they_lost_the_suspicions()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Submit(Make.Ping());

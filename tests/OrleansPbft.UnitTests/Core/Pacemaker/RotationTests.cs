@@ -197,8 +197,8 @@ public sealed class RotationTests
 
     private static IEnumerable<SuspicionCause> Causes(ClosedLoopClients clients) =>
         clients
-            .ViewEvents.Where(static one => one.Event.Kind == ProtocolEventKind.Suspected)
-            .Select(static one => one.Event.SuspicionCause)
+            .ViewEvents.Where(static entry => entry.Event.Kind == ProtocolEventKind.Suspected)
+            .Select(static entry => entry.Event.SuspicionCause)
             .Distinct();
 
     private static ClusterUnderTest Cluster(int replicas, int interval) =>

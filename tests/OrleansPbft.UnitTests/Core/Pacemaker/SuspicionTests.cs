@@ -8,7 +8,7 @@ public sealed class SuspicionTests
 {
     /// <summary>A backup whose machine stood still blames nobody, because the COMMITs wait in its own queue.</summary>
     [Fact]
-    public void A_replica_that_was_paused_blames_nobody()
+    public void A_replica_that_was_paused_does_not_suspect_the_primary()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
         backup.Step(Make.Request(1));
@@ -123,7 +123,7 @@ public sealed class SuspicionTests
     /// suspect the primary.
     /// </summary>
     [Fact]
-    public void A_leader_that_was_not_told_that_it_leads_is_told_again()
+    public void A_leader_that_missed_the_start_of_its_view_is_updated_again()
     {
         var primary = new ReplicaUnderTest(self: 0).WithFirstBatch();
         primary.Step(Make.Request(1));

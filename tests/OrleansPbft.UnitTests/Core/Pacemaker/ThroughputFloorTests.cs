@@ -119,15 +119,15 @@ public sealed class ThroughputFloorTests
     {
         var faulty = new ClusterSize(replicas).MaxFaulty;
         var cluster = Cluster(replicas, neverResigning: faulty);
-        var friend = new ClosedLoopClients(cluster, count: 1);
+        var colluder = new ClosedLoopClients(cluster, count: 1);
         var censored = Make.Request(1, session: 2);
         cluster.Loses = (_, to, input) =>
             to < faulty && input.Kind == InputKind.Request && input.Request.Id == censored.Id;
         cluster.Submit(censored);
 
-        friend.Run(seconds: 5 * faulty);
+        colluder.Run(seconds: 5 * faulty);
         Assert.Empty(cluster[3].Service.Applied);
-        friend.Run(seconds: 0.5 * faulty);
+        colluder.Run(seconds: 0.5 * faulty);
 
         Assert.Single(cluster[3].Service.Applied);
         Assert.Equal(new View(faulty), cluster[3].Replica.View);

@@ -21,7 +21,7 @@ public sealed class TimedTransferCensorTests
     [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true, Traits = ["Category", "Nightly", "Category", "Sweep"])]
-    public void A_primary_cannot_shut_out_a_client_by_making_backups_fetch_when_timers_expire(bool leavesOut)
+    public void A_primary_cannot_censor_a_client_by_making_backups_fetch_when_timers_expire(bool leavesOut)
     {
         var cluster = new ClusterUnderTest(configure: static o =>
             o with
@@ -94,7 +94,7 @@ public sealed class TimedTransferCensorTests
                     if (i != leftOut || !isPassed)
                         continue;
                     leftOut = -1;
-                    foreach (var proposal in made.Where(one => one.Sequence > cluster[i].Replica.LastExecuted))
+                    foreach (var proposal in made.Where(earlier => earlier.Sequence > cluster[i].Replica.LastExecuted))
                         cluster.Send(0, i, proposal);
                 }
 
@@ -104,13 +104,13 @@ public sealed class TimedTransferCensorTests
                 var next = due[1] < due[2] ? 1 : 2;
                 if (leavesOut && leftOut < 0 && cluster.Now >= due[next].Plus(-lead))
                     (leftOut, isPassed) = (next, false);
-                foreach (var one in held.ToArray())
+                foreach (var delayed in held.ToArray())
                 {
-                    if (!isPassed && cluster.Now < one.At.Plus(3.5 * options.StatusInterval))
+                    if (!isPassed && cluster.Now < delayed.At.Plus(3.5 * options.StatusInterval))
                         continue;
-                    held.Remove(one);
-                    released.Add(one.Answer);
-                    cluster.Send(one.Answer.Sender.Index, one.To, one.Answer);
+                    held.Remove(delayed);
+                    released.Add(delayed.Answer);
+                    cluster.Send(delayed.Answer.Sender.Index, delayed.To, delayed.Answer);
                 }
 
                 cluster.ForgetAll(); // no restarts here

@@ -21,7 +21,7 @@ public sealed class TransferCensorTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_primary_cannot_shut_out_a_client_by_making_backups_fetch_the_state_in_turn(bool leavesOut)
+    public void A_primary_cannot_censor_a_client_by_making_backups_fetch_the_state_in_turn(bool leavesOut)
     {
         var cluster = new ClusterUnderTest(configure: static o =>
             o with
@@ -55,7 +55,9 @@ public sealed class TransferCensorTests
                     leftOut = 3 - leftOut;
                     for (var to = 1; to <= 2; to++) // a backup that is back gets what it missed
                     {
-                        foreach (var proposal in made.Where(one => one.Sequence > cluster[to].Replica.LastExecuted))
+                        foreach (
+                            var proposal in made.Where(earlier => earlier.Sequence > cluster[to].Replica.LastExecuted)
+                        )
                             cluster.Send(0, to, proposal);
                     }
                 }

@@ -41,7 +41,7 @@ public sealed class ClusterSizeTests
     }
 
     [Theory, MemberData(nameof(Sizes))]
-    public void A_quorum_is_the_smallest_for_which_two_share_a_correct_replica(int n)
+    public void The_quorum_size_is_the_smallest_at_which_two_quorums_share_a_correct_replica(int n)
     {
         var cluster = new ClusterSize(n);
 
@@ -49,7 +49,7 @@ public sealed class ClusterSizeTests
     }
 
     [Theory, MemberData(nameof(Sizes))]
-    public void A_weak_quorum_has_a_correct_replica_and_one_less_may_not(int n)
+    public void The_weak_quorum_is_the_smallest_size_that_includes_a_correct_replica(int n)
     {
         var cluster = new ClusterSize(n);
 

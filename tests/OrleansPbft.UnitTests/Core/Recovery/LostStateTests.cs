@@ -33,7 +33,7 @@ public sealed class LostStateTests
         cluster.Give(0, Input.Resign);
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(10), () =>
-                cluster.Members.All(static one => one.Replica is { IsActive: true, View.Number: 1 })
+                cluster.Members.All(static member => member.Replica is { IsActive: true, View.Number: 1 })
             ),
             cluster.ToString()
         );

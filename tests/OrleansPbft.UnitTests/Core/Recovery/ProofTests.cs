@@ -35,7 +35,7 @@ public sealed class ProofTests
     /// crash the replica must still vote for this batch and no other, because peers may need that vote.
     /// </summary>
     [Fact]
-    public void A_batch_executed_ahead_of_the_window_keeps_its_place_after_a_crash()
+    public void A_batch_executed_ahead_of_the_window_keeps_its_slot_after_a_crash()
     {
         var backup = new ReplicaUnderTest(self: 3).WithFirstBatch();
         for (var n = 2; n <= 8; n++)
@@ -240,7 +240,7 @@ public sealed class ProofTests
     /// That is not the primary's fault, however long the disk takes.
     /// </summary>
     [Fact]
-    public void A_replica_that_waits_for_its_journal_blames_nobody()
+    public void A_replica_that_waits_for_its_journal_does_not_suspect_the_primary()
     {
         var behind = new ReplicaUnderTest(self: 3, configure: static o => o with { PrimaryTerm = TimeSpan.FromDays(1) })
         {

@@ -87,8 +87,8 @@ public sealed class RecoveryTests
                 // A reference replica that gets the same inputs and never crashes. It can leave the view without
                 // disturbing the script's replica.
                 var never = new ReplicaUnderTest(self: 3);
-                foreach (var one in inputs)
-                    never.Step(one);
+                foreach (var earlier in inputs)
+                    never.Step(earlier);
                 ViewChangeTests.Leave(never, 0, 2);
                 ViewChangeTests.Leave(again, 0, 2);
                 var (before, after) = (never.Broadcast<ViewChange>().Last(), again.Broadcast<ViewChange>().Last());
@@ -297,7 +297,7 @@ public sealed class RecoveryTests
         var again = new ReplicaUnderTest(self: 3, journal: replica.Journal);
         again.Step(Make.PrePrepare(41, Make.Request(42)));
 
-        Assert.DoesNotContain(again.Votes, one => one.Digest != vote.Digest);
+        Assert.DoesNotContain(again.Votes, later => later.Digest != vote.Digest);
         Assert.Equal(new(40), again.Replica.StableCheckpoint);
     }
 

@@ -10,7 +10,7 @@ public sealed class FairAdmissionTests
     /// of the pool, however many sessions it uses.
     /// </summary>
     [Fact]
-    public void One_flooding_client_gets_half_of_the_room()
+    public void One_flooding_client_gets_half_of_the_pool()
     {
         var backup = Backup(places: 60);
 
@@ -20,7 +20,7 @@ public sealed class FairAdmissionTests
 
     /// <summary>Even while many clients flood, there is room for the first request of another one.</summary>
     [Fact]
-    public void A_new_client_finds_room_while_many_others_flood()
+    public void A_new_client_is_admitted_while_many_others_flood()
     {
         var backup = Backup(places: 64);
         for (var client = 1; client <= 5; client++)
@@ -119,7 +119,7 @@ public sealed class FairAdmissionTests
     /// wait.
     /// </summary>
     [Fact]
-    public void A_client_that_keeps_beginning_sessions_does_not_end_the_sessions_of_others()
+    public void A_client_that_keeps_opening_sessions_does_not_evict_the_sessions_of_others()
     {
         var backup = new ReplicaUnderTest(configure: static o => o with { MaxSessions = 8 });
         backup.Execute(Make.PrePrepare(1, Make.Request(1, client: 1), Make.Request(1, client: 2)));

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core.Tests;
 
 /// <summary>
 /// A faulty primary censors a victim client that sends a large request. The backups' pools are not full, but colluding
-/// clients (the primary's "friends") use up their shares and try to get the victim's only request evicted.
+/// clients use up their shares and try to get the victim's only request evicted.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class LargeRequestEvictedTests
@@ -14,23 +14,23 @@ public sealed class LargeRequestEvictedTests
     /// <summary>
     /// ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most.
     /// </summary>
-    /// <param name="friends">
+    /// <param name="colluders">
     /// Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.
     /// </param>
     /// <param name="bytes">
-    /// The size of the victim's request. In the attack, it exceeds the total size of any one friend's pending requests.
+    /// The size of the victim's request. In the attack, it exceeds the pending bytes of any one colluder.
     /// </param>
     /// <param name="isEvicted">
-    /// True if the first friend, which has requests waiting, sends another request once the victim's request is there.
+    /// True if the first colluder, which has requests waiting, sends another request after the victim's request.
     /// False is the control.
     /// </param>
     [Theory]
     [InlineData(12, 64 << 10, false)]
-    [InlineData(12, 1 << 10, true)] // control: each friend has more bytes pending than the victim
+    [InlineData(12, 1 << 10, true)] // control: each colluder has more bytes pending than the victim
     [InlineData(12, 64 << 10, true)]
     [InlineData(2, 256 << 10, true)] // MaxRequestBytes
     public void A_censored_request_executes_under_the_next_primary_even_if_it_is_large(
-        int friends,
+        int colluders,
         int bytes,
         bool isEvicted
     )
@@ -62,9 +62,9 @@ public sealed class LargeRequestEvictedTests
             if (cluster.Pass(TimeSpan.FromSeconds(next - 0.2) - cluster.Now.Since(began), IsOver, Step))
                 break;
 
-            // 3. Just before that, the friends take their share of the backups' places.
+            // 3. Just before that, the colluders take their share of the backups' places.
             var ofFirst = new List<Request>();
-            for (var i = 0; i < (friends == 2 ? 1365 : 330); i++)
+            for (var i = 0; i < (colluders == 2 ? 1365 : 330); i++)
             {
                 ofFirst.Add(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
                 cluster.SubmitToBackups(ofFirst[^1]);
@@ -73,10 +73,10 @@ public sealed class LargeRequestEvictedTests
             }
 
             Pass(0.01);
-            for (var i = 0; i < (friends == 2 ? 1365 : 320); i++)
+            for (var i = 0; i < (colluders == 2 ? 1365 : 320); i++)
             {
-                for (var friend = 1; friend < friends; friend++)
-                    cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10 + friend)));
+                for (var colluder = 1; colluder < colluders; colluder++)
+                    cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10 + colluder)));
                 if (i % 32 == 31)
                     Pass(0.005);
             }
@@ -86,7 +86,7 @@ public sealed class LargeRequestEvictedTests
             cluster.SubmitToBackups(wanted);
             Pass(0.02);
 
-            // 4. The first friend sends another request. Then the primary has that friend's requests executed, in time.
+            // 4. The first colluder sends another request. Then the primary has its requests executed, in time.
             if (isEvicted)
                 cluster.SubmitToBackups(Sized(Make.Id(1, 1_000_000 + ++made, 10)));
             Pass(0.02);

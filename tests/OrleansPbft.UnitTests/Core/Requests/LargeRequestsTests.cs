@@ -26,7 +26,7 @@ public sealed class LargeRequestsTests
     [Theory]
     [Trait("Category", "Long")]
     [MemberData(nameof(Attacks))]
-    public void On_links_of_10_megabits_nobody_is_suspected_and_little_is_sent_twice(
+    public void On_links_of_10_megabits_no_primary_is_suspected_and_little_is_sent_twice(
         int replicas,
         Target target,
         int latency
@@ -39,7 +39,7 @@ public sealed class LargeRequestsTests
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void On_links_of_20_megabits_no_burst_has_anybody_suspected()
+    public void On_links_of_20_megabits_no_burst_causes_a_suspicion()
     {
         byte[][] envelopes =
         [
@@ -93,7 +93,7 @@ public sealed class LargeRequestsTests
     /// 7 Mbit/s.
     /// </summary>
     [Fact]
-    public void Distance_alone_does_not_lower_the_limit() =>
+    public void Latency_alone_does_not_lower_the_byte_limit() =>
         Assert.InRange(Flood(replicas: 4, Target.Primary, latency: 100, megabits: 1000, withOthers: false), 70, 107);
 
     /// <summary>
@@ -105,7 +105,7 @@ public sealed class LargeRequestsTests
     [InlineData(1024, 5000, 10, 10, 5)]
     [InlineData(1, 250_000, 1000, 20, 5, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     [InlineData(1, 250_000, 1000, 20, 100, Traits = ["Category", "Nightly", "Category", "Sweep"])]
-    public void A_client_gains_nothing_by_raising_the_limit_first(
+    public void A_client_gains_nothing_by_raising_the_byte_limit_first(
         int operations,
         int bytes,
         int megabitsBefore,
@@ -188,7 +188,7 @@ public sealed class LargeRequestsTests
     }
 
     [Fact]
-    public void The_limit_grows_in_steps_and_falls_at_once_when_a_batch_was_slow()
+    public void The_byte_limit_grows_in_steps_and_falls_at_once_after_a_slow_batch()
     {
         var inFlight = new CongestionWindow(new() { Cluster = new(4) });
 
@@ -215,7 +215,7 @@ public sealed class LargeRequestsTests
     /// transmitted in that short interval.
     /// </summary>
     [Fact]
-    public void A_short_batch_behind_a_long_one_does_not_raise_the_limit()
+    public void A_short_batch_behind_a_long_batch_does_not_raise_the_byte_limit()
     {
         var inFlight = new CongestionWindow(new() { Cluster = new(4) });
         inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
@@ -231,7 +231,7 @@ public sealed class LargeRequestsTests
     /// A faulty backup holds back its votes, so that batches that took long to transmit execute in quick succession.
     /// </summary>
     [Fact]
-    public void Late_votes_do_not_raise_the_limit()
+    public void Late_votes_do_not_raise_the_byte_limit()
     {
         var inFlight = new CongestionWindow(new() { Cluster = new(4) });
         inFlight.Finish(inFlight.Add(100, Make.Noon), Make.Noon.Plus(Step));
@@ -264,7 +264,7 @@ public sealed class LargeRequestsTests
 
     /// <summary>One backup is down, and the primary's links to the others lose a proposal as they reconnect.</summary>
     [Fact]
-    public void A_large_proposal_that_was_lost_is_sent_again_before_anybody_suspects()
+    public void A_lost_large_proposal_is_resent_before_any_suspicion()
     {
         var cluster = new ClusterUnderTest(down: 3) { Latency = Step };
         cluster.WarmUp(1, Step);
@@ -281,7 +281,7 @@ public sealed class LargeRequestsTests
 
     /// <summary>One backup is down, and another loses four large proposals in a row.</summary>
     [Fact]
-    public void Several_lost_proposals_are_fetched_before_anybody_suspects()
+    public void Several_lost_proposals_are_fetched_before_any_suspicion()
     {
         var cluster = new ClusterUnderTest(configure: Usual, down: 3) { Latency = Step };
         cluster.WarmUp(1, Step);
@@ -314,12 +314,12 @@ public sealed class LargeRequestsTests
     [InlineData(4, Target.Primary)]
     [InlineData(4, Target.All)]
     [InlineData(7, Target.All)]
-    public void On_links_of_10_megabits_primaries_take_turns_without_other_suspicions(int replicas, Target target) =>
+    public void On_links_of_10_megabits_primaries_rotate_without_other_suspicions(int replicas, Target target) =>
         Assert.InRange(Flood(replicas, target, latency: 50, megabits: 10, rotates: true), 4.5, 10);
 
     /// <summary>One link loses a proposal, and the other replicas take a while to execute that batch.</summary>
     [Fact]
-    public void The_wait_for_a_lost_proposal_does_not_begin_again_when_it_is_executed()
+    public void The_wait_for_a_lost_proposal_does_not_restart_when_peers_execute_it()
     {
         var cluster = new ClusterUnderTest { Latency = TimeSpan.FromMilliseconds(100) };
         cluster.WarmUp(1, Step);
@@ -424,14 +424,14 @@ public sealed class LargeRequestsTests
     }
 
     private static bool IsAnybodySuspected(ClusterUnderTest cluster) =>
-        cluster.Log.Exists(one =>
-            one.Effect
+        cluster.Log.Exists(entry =>
+            entry.Effect
                 is {
                     Kind: EffectKind.Report,
                     Event.Kind: ProtocolEventKind.Suspected,
                     Event.SuspicionCause: not SuspicionCause.TermEnded
                 }
-            && !cluster.Cut.Contains(one.Of)
+            && !cluster.Cut.Contains(entry.Of)
         );
 
     private static ProtocolOptions Usual(ProtocolOptions options) =>

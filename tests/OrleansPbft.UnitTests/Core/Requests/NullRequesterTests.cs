@@ -10,7 +10,7 @@ public sealed class NullRequesterTests : DraftTestBase
     private TimeSpan Overdue => Synchronizer.MaxTimeoutOf(_backup.Options);
 
     [Fact]
-    public void An_accepted_slot_is_requested_also_after_a_restart()
+    public void An_accepted_slot_causes_a_null_request_also_after_a_restart()
     {
         _backup.Step(Make.PrePrepare(2, Call()));
         var restarted = new ReplicaUnderTest(journal: _backup.Journal);
@@ -28,7 +28,7 @@ public sealed class NullRequesterTests : DraftTestBase
     }
 
     [Fact]
-    public void A_peers_request_is_joined_after_a_pause_and_for_one_pipeline()
+    public void The_null_request_of_a_peer_is_echoed_after_a_pause_and_for_at_most_one_pipeline()
     {
         _backup.Step(new NullRequest(new(1000), new(3)));
         for (var sequence = 1; sequence < _backup.Options.Pipeline; sequence++)
@@ -43,7 +43,7 @@ public sealed class NullRequesterTests : DraftTestBase
     }
 
     [Fact]
-    public void A_replica_whose_own_job_delays_a_committed_batch_requests_nothing()
+    public void A_replica_whose_own_job_delays_a_committed_batch_sends_no_null_request()
     {
         var slow = NewReplica(trials: new());
         slow.Step(DraftOf(1, Call()));

@@ -1,14 +1,14 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A faulty primary censors a victim client. Colluding clients (the primary's "friends") fill the backups' pools to get
+/// A faulty primary censors a victim client. Colluding clients fill the backups' pools to get
 /// the victim's only request evicted.
 /// </summary>
 public sealed class OnlyRequestEvictedTests
 {
     private const int Victim = 1000;
     private const int Large = 256 << 10; // MaxRequestBytes; 256 of them fill MaxPendingBytes
-    private const int Friends = 256;
+    private const int Colluders = 256;
 
     /// <summary>
     /// The primary's term ends even if no backup holds the request, and the victim's retransmission then succeeds.
@@ -18,7 +18,7 @@ public sealed class OnlyRequestEvictedTests
     /// one is evicted.
     /// </param>
     /// <param name="later">
-    /// The size of the request that the last friend sends once the room is full. 0 if it sends none (control).
+    /// The size of the request that the last colluder sends once the room is full. 0 if it sends none (control).
     /// </param>
     [Theory]
     [Trait("Category", "Nightly")]
@@ -27,7 +27,7 @@ public sealed class OnlyRequestEvictedTests
     [InlineData(Large, 10)]
     [InlineData(Large - 1, 0)]
     [InlineData(Large - 1, Large - 1)]
-    public void A_censored_request_executes_under_the_next_primary_even_if_others_want_its_room(int bytes, int later)
+    public void A_censored_request_executes_under_the_next_primary_even_if_others_try_to_evict_it(int bytes, int later)
     {
         var step = TimeSpan.FromMilliseconds(5);
         var cluster = new ClusterUnderTest(configure: static o =>
@@ -43,13 +43,13 @@ public sealed class OnlyRequestEvictedTests
         };
         Assert.Equal((64 << 20, Large), (cluster[1].Options.MaxPendingBytes, cluster[1].Options.MaxRequestBytes));
         cluster.WarmUp(Victim, step);
-        var friends = new HonestClients(cluster, first: 1, Friends);
+        var colluders = new HonestClients(cluster, first: 1, Colluders);
         cluster.Forget();
 
-        // 1. The primary hears neither the victim nor what backups forward. It always serves the friends.
+        // 1. The primary hears neither the victim nor what backups forward. It always serves the colluders.
         cluster.Loses = static (from, to, input) =>
             to == 0 && input.Kind == InputKind.Request && (from > 0 || input.Request.Id.Client == Make.Client(Victim));
-        friends.Ask();
+        colluders.Ask();
         cluster.Pass(TimeSpan.FromSeconds(0.3), AskAgain, step);
 
         // 2. The victim asks all replicas, and its request is admitted.
@@ -58,13 +58,13 @@ public sealed class OnlyRequestEvictedTests
         cluster.Pass(2 * step, AskAgain, step);
         Assert.Equal(1, cluster[1].Replica.Pending);
 
-        // 3. All friends but one fill the room, each with one request. Then the last friend comes.
-        for (var client = 1; client < Friends; client++)
+        // 3. All colluders but one fill the room, each with one request. Then the last colluder comes.
+        for (var client = 1; client < Colluders; client++)
             cluster.SubmitToBackups(Of(client, bytes));
         cluster.Pass(2 * step, AskAgain, step);
-        Assert.Equal(Friends, cluster[1].Replica.Pending);
+        Assert.Equal(Colluders, cluster[1].Replica.Pending);
         if (later > 0)
-            cluster.SubmitToBackups(Of(Friends, later));
+            cluster.SubmitToBackups(Of(Colluders, later));
 
         // 4. The victim asks again, as clients do.
         var began = cluster.Now;
@@ -86,7 +86,7 @@ public sealed class OnlyRequestEvictedTests
         {
             foreach (var member in cluster.Members)
                 member.Journal.Clear(); // no restarts here
-            return friends.AskAgain();
+            return colluders.AskAgain();
         }
     }
 }

@@ -11,7 +11,7 @@ public sealed class PendingRequestsTests
     /// others.
     /// </summary>
     [Fact]
-    public void A_client_gets_no_more_places_than_are_still_free()
+    public void A_client_may_hold_no_more_entries_than_remain_free()
     {
         var pending = Filled((Client: 1, Requests: 7));
         Assert.True(Admits(pending, 1));
@@ -36,7 +36,7 @@ public sealed class PendingRequestsTests
     /// client may have one.
     /// </summary>
     [Fact]
-    public void A_session_gets_no_more_places_than_its_client_may_still_get()
+    public void A_session_may_hold_no_more_entries_than_remain_for_its_client()
     {
         var pending = new PendingRequests(Options);
         for (var number = 1; number <= 5; number++)
@@ -56,7 +56,7 @@ public sealed class PendingRequestsTests
     }
 
     [Fact]
-    public void A_new_client_is_refused_once_all_places_are_taken()
+    public void A_new_client_is_refused_once_the_pool_is_full()
     {
         var pending = Filled([.. Enumerable.Range(1, 15).Select(static client => (client, 1))]);
         Assert.True(Admits(pending, 99)); // each client gets at least one place
@@ -68,7 +68,7 @@ public sealed class PendingRequestsTests
 
     /// <summary>Bytes have their own limit, which may be reached exactly. They are shared like places.</summary>
     [Fact]
-    public void Bytes_are_limited_and_shared_like_places()
+    public void Bytes_are_limited_and_shared_like_entries()
     {
         var shared = Filled(
             Options with
@@ -127,7 +127,7 @@ public sealed class PendingRequestsTests
         pending.Remove(IdOf(1, 3));
         Add(pending, 1, 3);
 
-        Assert.Equal([1L, 2L, 4L, 5L, 3L], pending.ToArray().Select(static one => one.Request.Id.Number));
+        Assert.Equal([1L, 2L, 4L, 5L, 3L], pending.ToArray().Select(static entry => entry.Request.Id.Number));
     }
 
     private static PendingRequests Filled(params (int Client, int Requests)[] waiting) => Filled(Options, waiting);

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A faulty primary censors a victim client. Colluding clients (the primary's "friends") fill the backups' pools, so
+/// A faulty primary censors a victim client. Colluding clients fill the backups' pools, so
 /// that no backup would admit the victim's request and notice the censorship.
 /// </summary>
 [Trait("Category", "Long")]
@@ -11,13 +11,15 @@ public sealed class PoolEvictionTests
     private const int Large = 256 << 10; // MaxRequestBytes
 
     /// <summary>ADR 0015: there is always room for the first request of one more client.</summary>
-    /// <param name="friends">
+    /// <param name="colluders">
     /// Faulty clients. They fill half of the room in bytes, half of the rest, and so on. Eight do not fill it, nine do.
     /// </param>
     [Theory]
     [InlineData(7)] // control: there is room
     [InlineData(9, Traits = ["Category", "Nightly", "Category", "Sweep"])]
-    public void A_censored_request_executes_under_the_next_primary_even_if_faulty_clients_fill_the_backups(int friends)
+    public void A_censored_request_executes_under_the_next_primary_even_if_faulty_clients_fill_the_backups(
+        int colluders
+    )
     {
         var step = TimeSpan.FromMilliseconds(5);
         var cluster = new ClusterUnderTest(configure: static o =>
@@ -35,15 +37,15 @@ public sealed class PoolEvictionTests
         cluster.WarmUp(Victim, step);
         cluster.Forget();
 
-        // 1. The primary ignores the victim, and the friends' requests that backups forward.
+        // 1. The primary ignores the victim, and the colluders' requests that backups forward.
         cluster.Loses = static (from, to, input) =>
             to == 0
             && input.Kind == InputKind.Request
             && (input.Request.Id.Client == Make.Client(Victim) || (from > 0 && input.Request.Envelope.Length == Large));
 
-        // 2. The primary is never idle, and always serves its friends.
-        var next = new long[1 + friends];
-        for (var client = 1; client <= friends; client++)
+        // 2. The primary is never idle, and always serves its colluders.
+        var next = new long[1 + colluders];
+        for (var client = 1; client <= colluders; client++)
         {
             for (var i = 0; i < 30; i++)
                 Ask(client);
@@ -51,7 +53,7 @@ public sealed class PoolEvictionTests
 
         cluster.Pass(TimeSpan.FromSeconds(0.3), AskAgain, step);
 
-        // 3. The friends fill the backups' room.
+        // 3. The colluders fill the backups' room.
         var filling = new List<Request>();
         Fill();
 
@@ -72,7 +74,7 @@ public sealed class PoolEvictionTests
 
         void Fill()
         {
-            for (var client = 1; client <= friends; client++)
+            for (var client = 1; client <= colluders; client++)
             {
                 var count = 1 << Math.Max(0, 8 - client);
                 for (var i = 0; i < count; i++)

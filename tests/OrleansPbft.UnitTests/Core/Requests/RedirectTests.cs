@@ -13,7 +13,7 @@ public sealed class RedirectTests
     public RedirectTests() => _session.Begin(_now, _effects);
 
     [Fact]
-    public void The_request_follows_each_hint_at_once()
+    public void A_request_follows_each_redirect_at_once()
     {
         Assert.Equal([1], Hint(sender: 0, view: 1));
         Assert.Equal([3], Hint(sender: 1, view: 3));
@@ -21,7 +21,7 @@ public sealed class RedirectTests
     }
 
     [Fact]
-    public void Hints_of_replicas_that_were_not_asked_and_repeated_hints_are_ignored()
+    public void Unsolicited_and_repeated_redirects_are_ignored()
     {
         Assert.Empty(Hint(sender: 2, view: 2));
         Assert.Empty(Hint(sender: 0, view: 0));
@@ -31,7 +31,7 @@ public sealed class RedirectTests
     }
 
     [Fact]
-    public void Equal_hints_are_no_answer()
+    public void Equal_redirects_do_not_complete_a_request()
     {
         for (var sender = 0; sender < 4; sender++)
             Hint(sender, view: 0);
@@ -43,7 +43,7 @@ public sealed class RedirectTests
     [InlineData(2)]
     [InlineData(4)] // the Byzantine replica names itself
     [InlineData(long.MaxValue)]
-    public void A_false_hint_neither_delays_the_retransmission_nor_misleads_later_requests(long view)
+    public void A_false_redirect_neither_delays_the_retransmission_nor_misleads_later_requests(long view)
     {
         Tick(milliseconds: 900);
         Hint(sender: 0, view);
@@ -56,7 +56,7 @@ public sealed class RedirectTests
     }
 
     [Fact]
-    public void A_request_that_went_to_all_replicas_follows_no_hint()
+    public void A_request_that_went_to_all_replicas_follows_no_redirect()
     {
         Tick(milliseconds: 1000);
 
@@ -64,7 +64,7 @@ public sealed class RedirectTests
     }
 
     [Fact]
-    public void A_hint_to_a_replica_that_cannot_be_reached_sends_the_request_to_all()
+    public void A_redirect_to_an_unreachable_replica_sends_the_request_to_all_replicas()
     {
         _session.OnLost(_now, ReplicaSet.Empty.With(new(1)), _effects);
 

@@ -25,7 +25,12 @@ public sealed class LtHashTests
         "0000",
         "be2a8de3dcf46c94ce85cdc8e07ac308f4d8a95490d956c38d780fd610db0813"
     )]
-    public void It_gives_the_published_values(string? element, string firstLanes, string lastLane, string checksum)
+    public void The_hash_matches_the_published_test_vectors(
+        string? element,
+        string firstLanes,
+        string lastLane,
+        string checksum
+    )
     {
         var hash = element is null ? new() : Of(element);
 
@@ -36,7 +41,7 @@ public sealed class LtHashTests
     }
 
     [Fact]
-    public void The_hash_of_a_set_does_not_depend_on_how_it_came_about()
+    public void The_hash_of_a_set_does_not_depend_on_its_history()
     {
         var hash = Of("a", "b", "c");
         hash.Remove((byte)'b', []);

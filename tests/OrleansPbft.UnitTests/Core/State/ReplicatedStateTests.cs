@@ -72,7 +72,7 @@ public sealed class ReplicatedStateTests
     /// A state that dropped results to save room differs from one that kept them, even if an earlier root covered them.
     /// </summary>
     [Fact]
-    public void Dropped_results_show_in_the_root()
+    public void Dropping_results_changes_the_root()
     {
         var roomy = new SessionTable(new() { Cluster = new(4), MaxSessionReplyBytes = 400 });
         var cramped = new SessionTable(new() { Cluster = new(4), MaxSessionReplyBytes = 399 });

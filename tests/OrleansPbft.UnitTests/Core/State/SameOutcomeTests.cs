@@ -106,7 +106,7 @@ public sealed class SameOutcomeTests
     [InlineData(int.MaxValue)]
     [InlineData(1 << 30)]
     [InlineData(1 << 20)]
-    public void A_service_that_asks_for_far_too_much_room_is_refused(int room)
+    public void A_service_that_asks_for_far_too_large_a_buffer_is_refused(int room)
     {
         var state = NewState(new Writer(result => result.GetSpan(room)[0] = 1), maxResultBytes: 1024);
         Execute(state, Make.Ping());
@@ -148,7 +148,7 @@ public sealed class SameOutcomeTests
     /// A service must not be able to observe the real size of its result buffer, which may differ between replicas.
     /// </summary>
     [Fact]
-    public void A_service_cannot_write_more_than_the_room_it_asked_for()
+    public void A_service_cannot_write_beyond_the_buffer_that_it_asked_for()
     {
         var state = NewState(
             new Writer(static result =>

@@ -44,7 +44,7 @@ public sealed class SessionTableTests
     }
 
     [Fact]
-    public void Nothing_executes_from_the_expiry_on_but_results_are_still_told()
+    public void An_expired_session_executes_nothing_but_still_returns_cached_results()
     {
         Assert.Equal([Executed], Run(119.999, Ask(expiry: 120)));
 
@@ -105,7 +105,7 @@ public sealed class SessionTableTests
     }
 
     [Fact]
-    public void A_full_table_gives_up_a_session_five_minutes_after_its_expiry()
+    public void A_full_table_evicts_a_session_five_minutes_after_its_expiry()
     {
         Request[] all = [.. Enumerable.Range(1, 64).Select(static client => Ask(expiry: 100 + client, client))];
         Run(0, all);
@@ -188,7 +188,7 @@ public sealed class SessionTableTests
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void A_restored_table_decides_the_same_and_no_replay_executes_twice()
+    public void A_restored_table_makes_the_same_decisions_and_no_replay_executes_twice()
     {
         HashSet<ReplyStatus> seen = [];
         for (var seed = 0; seed < 10; seed++)
@@ -245,7 +245,7 @@ public sealed class SessionTableTests
     /// Programs that share one key come and go, more of them than the table holds. Some pause for up to an hour.
     /// </summary>
     [Fact]
-    public void Clients_that_come_go_and_pause_get_no_unknown_outcome_and_never_wait()
+    public void Clients_that_join_leave_and_pause_never_get_an_unknown_outcome_or_wait()
     {
         _state = new(Options with { MaxSessions = 768 }, new(42), _service);
         var random = new Random(1);

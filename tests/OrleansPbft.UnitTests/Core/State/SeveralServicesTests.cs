@@ -99,7 +99,7 @@ public sealed class SeveralServicesTests
     /// clients is replicated state.
     /// </summary>
     [Fact]
-    public void What_a_client_asks_that_is_not_on_the_list_is_not_executed()
+    public void Requests_of_an_unlisted_client_are_not_executed()
     {
         var state = Create(
             new Counter(),

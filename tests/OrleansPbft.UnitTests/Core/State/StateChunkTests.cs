@@ -19,7 +19,7 @@ public sealed class StateChunkTests
 
     [Fact]
     public void Every_flipped_bit_of_a_chunk_is_refused() =>
-        Assault(static chunk =>
+        AssertVariantsRefused(static chunk =>
             PropertyCheck
                 .Cases(Enumerable.Range(0, 8 * chunk.Length))
                 .Select(bit =>
@@ -32,7 +32,7 @@ public sealed class StateChunkTests
 
     [Fact]
     public void Truncated_and_extended_chunks_are_refused() =>
-        Assault(static chunk =>
+        AssertVariantsRefused(static chunk =>
             [
                 .. Enumerable.Range(0, chunk.Length).Select(length => chunk[..length]),
                 [.. chunk, 0],
@@ -42,7 +42,7 @@ public sealed class StateChunkTests
 
     [Fact]
     public void Other_chunks_of_the_same_state_are_refused() =>
-        Assault(chunk =>
+        AssertVariantsRefused(chunk =>
             _donor.ReadAll().Select(static other => other.Bytes.ToArray()).Where(other => !other.SequenceEqual(chunk))
         );
 
@@ -52,7 +52,7 @@ public sealed class StateChunkTests
     [Fact]
     public void A_range_needs_ascending_keys_within_its_bounds()
     {
-        var range = _donor.Ranges.First(static one => one is { Table: 1, Count: > 1 });
+        var range = _donor.Ranges.First(static candidate => candidate is { Table: 1, Count: > 1 });
         var rows = range.TryRead(_donor.Rows)!;
         var twice = new LtHash();
         twice.Add(1, rows[0].Encoded);
@@ -102,7 +102,7 @@ public sealed class StateChunkTests
     }
 
     [Fact]
-    public void A_chunk_that_is_given_back_is_requested_again_and_accepted_once()
+    public void A_released_chunk_is_requested_again_and_accepted_once()
     {
         var (download, header) = (_donor.To(new()), _donor.Header.Encode());
         var id = ChunkId.Header(_donor.Sequence);
@@ -204,7 +204,7 @@ public sealed class StateChunkTests
 
     /// <summary>For each chunk that a download wants, offers every variant of it, and then the chunk itself.</summary>
     /// <remarks>An empty receiver wants ranges, and one that is a checkpoint behind wants a change set.</remarks>
-    private void Assault(Func<byte[], IEnumerable<byte[]>> attacks)
+    private void AssertVariantsRefused(Func<byte[], IEnumerable<byte[]>> attacks)
     {
         HashSet<ChunkKind> kinds = [];
         foreach (var executed in (int[])[0, 1])

@@ -26,7 +26,7 @@ public sealed class StateQuotaTests
     }
 
     [Fact]
-    public void What_would_make_a_full_state_larger_is_refused_and_leaves_no_trace()
+    public void A_write_that_would_grow_a_full_state_is_refused_and_changes_nothing()
     {
         var before = Tables();
 

@@ -72,10 +72,10 @@ public sealed class StateReaderTests
                 })
         );
 
-        int[] readAtRow = [.. reader.ReadEntries().Where(static one => one.Table == 1).Select(_ => read)];
+        int[] readAtRow = [.. reader.ReadEntries().Where(static row => row.Table == 1).Select(_ => read)];
 
         Assert.Equal(200, readAtRow.Length);
-        Assert.All(readAtRow.CountBy(static chunks => chunks), static one => Assert.InRange(one.Value, 1, 9));
+        Assert.All(readAtRow.CountBy(static chunks => chunks), static group => Assert.InRange(group.Value, 1, 9));
     }
 
     [Fact]
@@ -103,7 +103,7 @@ public sealed class StateReaderTests
     {
         using var reader = new StateReader(Snapshot(200, rangeBytes: 2000).ReadAll());
 
-        var entries = reader.ReadEntries().ToLookup(static one => one.Table, static one => one.Entry.Key);
+        var entries = reader.ReadEntries().ToLookup(static row => row.Table, static row => row.Entry.Key);
 
         Assert.Equal(3, entries[0].Count()); // one reply for each request
         Assert.Equal(

@@ -41,8 +41,8 @@ public sealed class StateTableTests
                 random.Next(3) == 0 ? null : Key(),
                 random.Next(2) == 0
             );
-            var expected = _model.Where(one =>
-                string.CompareOrdinal(one.Key, from) >= 0 && (to is null || string.CompareOrdinal(one.Key, to) < 0)
+            var expected = _model.Where(row =>
+                string.CompareOrdinal(row.Key, from) >= 0 && (to is null || string.CompareOrdinal(row.Key, to) < 0)
             );
             Assert.Equal(
                 _model.GetValueOrDefault(from),
@@ -164,7 +164,7 @@ public sealed class StateTableTests
     }
 
     [Fact]
-    public void Changes_that_are_taken_back_or_change_nothing_are_in_no_change_set()
+    public void Undone_and_ineffective_changes_are_in_no_change_set()
     {
         Fill(100);
         Checkpoint();
@@ -201,7 +201,7 @@ public sealed class StateTableTests
     }
 
     [Fact]
-    public void Changes_go_on_while_a_sealed_checkpoint_is_computed_and_only_its_builder_hashes()
+    public void Writes_continue_while_a_sealed_checkpoint_is_computed_and_only_its_builder_hashes()
     {
         var keys = Fill(300);
         Checkpoint();
@@ -228,7 +228,7 @@ public sealed class StateTableTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void A_queue_is_read_from_its_head_and_not_from_where_it_once_began(bool isDescending)
+    public void A_queue_is_scanned_from_its_current_head(bool isDescending)
     {
         var keys = Fill(1000);
         Checkpoint();
@@ -270,7 +270,7 @@ public sealed class StateTableTests
     }
 
     [Fact]
-    public void A_scan_that_began_before_a_change_hides_nothing_from_later_ones()
+    public void A_scan_that_began_before_a_change_hides_no_rows_from_later_scans()
     {
         var keys = Fill(100);
         Commit();
@@ -350,7 +350,7 @@ public sealed class StateTableTests
     /// Nothing that replicas agree on, including their replies, may depend on what is cached (ADR 0053).
     /// </summary>
     [Fact]
-    public void Digests_depend_neither_on_the_cache_nor_on_restarts_nor_on_how_a_service_keeps_its_table()
+    public void Digests_do_not_depend_on_the_cache_on_restarts_or_on_how_a_service_keeps_its_table()
     {
         for (var seed = 0; seed < PropertyCheck.Rounds(2); seed++)
         {
@@ -402,7 +402,7 @@ public sealed class StateTableTests
     }
 
     [Fact]
-    public void The_history_stays_within_its_limits_and_a_state_that_shrinks_has_the_storage_compact()
+    public void The_change_history_stays_within_its_limits_and_a_shrinking_state_triggers_compaction()
     {
         var keys = Enumerable.Range(0, 100).Select(static i => $"{i:d2}").ToArray();
         foreach (var batch in keys.Chunk(5))
@@ -435,7 +435,7 @@ public sealed class StateTableTests
     ) =>
         table
             .Scan(new(Make.Bytes(from), to is null ? null : Make.Bytes(to)), isDescending)
-            .Select(static one => KeyValuePair.Create(Text(one.Key), Text(one.Value)));
+            .Select(static row => KeyValuePair.Create(Text(row.Key), Text(row.Value)));
 
     private string[] Fill(int count)
     {
@@ -451,7 +451,7 @@ public sealed class StateTableTests
 
     /// <summary>A service may keep its own table when it is restored, and the earlier state's rows are freed.</summary>
     [Fact]
-    public void A_table_with_the_content_of_a_restored_state_goes_on_from_that_state()
+    public void A_table_with_equal_content_can_move_to_a_restored_state()
     {
         Set("a", "1");
         var restored = new StateBuffer(Checkpoint()).Tables[0];

@@ -51,7 +51,7 @@ internal static class Claims
     /// <summary>
     /// VIEW-CHANGEs with empty logs, from consecutive replicas beginning with <paramref name="from"/>.
     /// </summary>
-    public static IEnumerable<ViewChange> Ignorant(int count, int from, long view = 9) =>
+    public static IEnumerable<ViewChange> WithEmptyLogs(int count, int from, long view = 9) =>
         Enumerable.Range(from, count).Select(i => Of(i, view: view));
 
     /// <summary>The NEW-VIEW that a correct primary makes of <paramref name="set"/>.</summary>

@@ -148,8 +148,13 @@ internal sealed class ClusterUnderTest : InMemoryCluster
             [
                 .. Members[index]
                     .Journal.Take(records ?? int.MaxValue)
-                    .Select(one =>
-                        one.Subject is StateSnapshot && _createStorage is not null ? one with { Subject = null } : one
+                    .Select(record =>
+                        record.Subject is StateSnapshot && _createStorage is not null
+                            ? record with
+                            {
+                                Subject = null,
+                            }
+                            : record
                     ),
             ]
         );
@@ -230,7 +235,7 @@ internal sealed class ClusterUnderTest : InMemoryCluster
             ),
             Checkpoint { Envelope.IsEmpty: true } c => c with { Envelope = Make.Bytes(c.ToString()) },
             ViewChange { Envelope.IsEmpty: true } v => v with { Envelope = Make.Bytes(v.ToString()) },
-            NewView { Envelope.IsEmpty: true } v => (NewView)v.SignNested(static one => Make.Bytes($"{one}")) with
+            NewView { Envelope.IsEmpty: true } v => (NewView)v.SignNested(static nested => Make.Bytes($"{nested}")) with
             {
                 Envelope = Make.Bytes(v.ToString()),
             },

@@ -51,7 +51,8 @@ internal sealed class StoreCluster
         ServiceAddress.Add(operation, service: 1, services: 2);
 
     /// <summary>Makes reads of a key fail at a replica.</summary>
-    public void Rot(int replica, int key) => Disks[replica].Rot(Table, Encoding.UTF8.GetBytes(Key(key)));
+    public void MakeUnreadable(int replica, int key) =>
+        Disks[replica].MakeUnreadable(Table, Encoding.UTF8.GetBytes(Key(key)));
 
     public StateSnapshot StableAt(int replica) => Replicas[replica].Replica.StableState!;
 

@@ -252,7 +252,7 @@ internal sealed class ViewHistory
                 [.. _prepared.Values],
                 [
                     .. _proposed.SelectMany(static at =>
-                        at.Value.Select(one => new LogEntry(new(at.Key), one.Key, new(one.Value)))
+                        at.Value.Select(proposal => new LogEntry(new(at.Key), proposal.Key, new(proposal.Value)))
                             .OrderBy(static e => e.Digest)
                     ),
                 ],

@@ -43,7 +43,7 @@ public sealed class BackOffTests
         for (var i = 0; i < 50; i++)
             Write();
 
-        Assert.DoesNotContain(_cluster.Log, static one => one.Effect.Kind is EffectKind.Send or EffectKind.Relay);
+        Assert.DoesNotContain(_cluster.Log, static entry => entry.Effect.Kind is EffectKind.Send or EffectKind.Relay);
         Assert.All(Enumerable.Range(0, 4), i => Assert.Empty(_cluster.BroadcastBy<Status>(i)));
     }
 
@@ -63,7 +63,9 @@ public sealed class BackOffTests
         for (var i = 0; i < 10; i++)
             Write();
 
-        Assert.DoesNotContain(_cluster.BroadcastBy<Status>(1), static one => one.HighestOpen > one.LastExecuted);
+        Assert.DoesNotContain(_cluster.BroadcastBy<Status>(1), static status =>
+            status.HighestOpen > status.LastExecuted
+        );
     }
 
     /// <param name="batch">How many milliseconds a batch has taken.</param>

@@ -177,7 +177,7 @@ public sealed class BatchFetchTests
 
         backup.Tick(backup.Options.StatusInterval * 2);
 
-        Assert.Equal([1, 2], Asked(backup).Select(static one => one.To));
+        Assert.Equal([1, 2], Asked(backup).Select(static fetch => fetch.To));
     }
 
     private static Status Proposed(long upTo, int sender = 0) =>

@@ -296,7 +296,7 @@ public sealed class CatchUpTests
     /// A replica answers one status of each peer in half an interval, and sends only what the peer lacks.
     /// </summary>
     [Fact]
-    public void A_status_is_answered_with_what_its_sender_lacks()
+    public void A_status_is_answered_with_the_messages_that_its_sender_lacks()
     {
         var backup = new ReplicaUnderTest().WithFirstBatch();
         for (var n = 2; n <= 3; n++)

@@ -22,7 +22,7 @@ public sealed class DamagedStateTests
         cluster.Submit(KeyValueOperation.Increment("counter"));
         replicas.Drop(MessageKind.Chunks);
         replicas.Forget();
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
 
         var request = cluster.Submit(KeyValueOperation.Increment("counter"), KeyValueOperation.Get(Key(Damaged)));
         cluster.Submit(KeyValueOperation.Increment("counter"));
@@ -49,7 +49,7 @@ public sealed class DamagedStateTests
         var cluster = new StoreCluster().Fill(Keys);
         var replicas = cluster.Replicas;
         replicas.Drop(MessageKind.Chunks);
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
 
         cluster.Submit(KeyValueOperation.Increment("counter"), KeyValueOperation.Get(Key(Damaged)));
 
@@ -64,7 +64,7 @@ public sealed class DamagedStateTests
     {
         var cluster = new StoreCluster().Fill(Keys);
         cluster.Replicas.Forget();
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
 
         var request = cluster.Submit(KeyValueOperation.Range("key/"));
 
@@ -84,7 +84,7 @@ public sealed class DamagedStateTests
     public void A_damaged_row_that_is_met_while_its_range_is_split_is_repaired_too()
     {
         var cluster = new StoreCluster().Fill(Keys);
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
 
         for (var i = 0; i < 4; i++)
             cluster.Submit(KeyValueOperation.Put($"{Key(Damaged)}/{i}", new byte[2000]));
@@ -101,7 +101,7 @@ public sealed class DamagedStateTests
         var cluster = new StoreCluster(isCaught ? static () => new CatchingStore() : null).Fill(Keys);
         var read = new Read(Make.Client(), 1, [ForStore(KeyValueOperation.Get(Key(Damaged)))], Make.Bytes("read"));
         var right = Ask(0).Single().Results.ToArray();
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
 
         Assert.Empty(Ask(3));
 
@@ -142,7 +142,7 @@ public sealed class DamagedStateTests
         var cluster = new StoreCluster().Fill(Keys);
         var (replicas, stable) = (cluster.Replicas, cluster.StableAt(3));
         (cluster.Saves, replicas[3].KeepsStates) = (false, false);
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
         if (isMetByCall)
             cluster.Submit(Put(Damaged));
 
@@ -191,7 +191,7 @@ public sealed class DamagedStateTests
     [InlineData("changed")]
     [InlineData("removed")]
     [InlineData("added")]
-    public void The_scrubber_finds_every_wrong_row_that_nobody_reads(string how)
+    public void The_scrubber_finds_every_corrupt_row_that_is_never_read(string how)
     {
         var cluster = new StoreCluster(rangeBytes: 30_000).Fill(keys: 12, valueBytes: 12_000);
         foreach (var row in cluster.StableAt(3).Rows.Scan(Table, KeyRange.All).ToArray())
@@ -291,7 +291,7 @@ public sealed class DamagedStateTests
 
         cluster.Submit(Put(0));
         cluster.AssertAllEqual();
-        Assert.DoesNotContain(cluster.Replicas.Log, static one => one.Effect.Kind == EffectKind.Accuse);
+        Assert.DoesNotContain(cluster.Replicas.Log, static entry => entry.Effect.Kind == EffectKind.Accuse);
     }
 
     /// <summary>During the repair, the replica's peers advance far beyond the state that it is repairing.</summary>
@@ -301,7 +301,7 @@ public sealed class DamagedStateTests
         var cluster = new StoreCluster(cacheBytes: 1 << 20).Fill(Keys);
         var replicas = cluster.Replicas;
         replicas.Holds = static (_, _, input) => TimeSpan.FromSeconds(input.Kind == InputKind.Chunks ? 0.5 : 0);
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
         Assert.True(replicas.Pass(TimeSpan.FromSeconds(5), () => replicas[3].Replica.IsStateDamaged));
 
         cluster.Overwrite(times: 100, keys: 10);
@@ -320,7 +320,7 @@ public sealed class DamagedStateTests
     {
         var cluster = new StoreCluster().Fill(Keys);
         cluster.Replicas.Drop(MessageKind.Chunks);
-        cluster.Rot(3, Damaged);
+        cluster.MakeUnreadable(3, Damaged);
         cluster.Submit(Put(Damaged));
         var damage = cluster.Disks[3].Damage;
 
@@ -423,7 +423,7 @@ public sealed class DamagedStateTests
     }
 
     [Fact]
-    public void A_service_that_throws_over_sound_rows_still_stops_its_replica()
+    public void A_service_that_throws_on_intact_rows_still_stops_its_replica()
     {
         var cluster = new StoreCluster(static () => new TrustingStore()).Fill(Keys);
 

@@ -139,7 +139,7 @@ public sealed class DonorOrderTests
             for (var part = 0; part < Math.Max(1, 100 / rate); part++)
             {
                 cluster.Pass(step, step: step);
-                while (late.TryPeek(out var one) && one.At <= cluster.Now)
+                while (late.TryPeek(out var delayed) && delayed.At <= cluster.Now)
                     cluster.Send(byzantine, 3, late.Dequeue().Chunks);
             }
 
@@ -212,10 +212,10 @@ public sealed class DonorOrderTests
                     cluster.Submit(request, i); // the client asks again
             }
 
-            while (late.TryPeek(out var one) && one.At <= cluster.Now)
+            while (late.TryPeek(out var delayed) && delayed.At <= cluster.Now)
             {
                 given.Add(late.Dequeue().Chunks);
-                cluster.Send(0, one.To, one.Chunks);
+                cluster.Send(0, delayed.To, delayed.Chunks);
             }
 
             return Enumerable.Range(1, 3).All(i => cluster[i].State.Answer(request, View.Initial, new(i)) is not null);

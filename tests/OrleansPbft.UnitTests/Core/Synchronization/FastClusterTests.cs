@@ -14,7 +14,7 @@ public sealed class FastClusterTests
     [InlineData(4, 8, 5)] // more than two log windows of batches in a StatusInterval
     [InlineData(16, 32, 1, Traits = ["Category", "Nightly", "Category", "Sweep"])]
     [InlineData(1, 256, 25, Traits = ["Category", "Nightly", "Category", "Sweep"])] // a transfer's round trip takes as long as several checkpoints
-    public void A_replica_that_was_away_comes_back_under_load(int interval, int window, int latency)
+    public void A_replica_that_was_away_rejoins_under_load(int interval, int window, int latency)
     {
         var step = TimeSpan.FromMilliseconds(latency);
         var cluster = new ClusterUnderTest(configure: o =>

@@ -23,7 +23,7 @@ public sealed class KeptStatesTests
     }
 
     [Fact]
-    public void A_state_stays_while_the_host_has_leased_it()
+    public void A_state_is_kept_while_the_host_has_leased_it()
     {
         var replica = _cluster.Replicas[0].Replica;
         var state = replica.Lease(_cluster.StableAt(0));
@@ -46,7 +46,7 @@ public sealed class KeptStatesTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_state_stays_for_a_peer_until_that_has_got_beyond_it_or_has_stopped_asking(bool getsBeyond)
+    public void A_state_is_kept_for_a_peer_until_the_peer_has_passed_it_or_stopped_asking(bool getsBeyond)
     {
         var (replicas, state) = (_cluster.Replicas, _cluster.StableAt(0));
         replicas.Cut.Add(3);
@@ -76,7 +76,7 @@ public sealed class KeptStatesTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public void A_replica_that_has_missed_writes_of_one_percent_fetches_less_than_five_and_reads_only_those_rows()
+    public void A_replica_that_missed_1_percent_of_the_rows_fetches_under_5_percent_and_reads_only_those_rows()
     {
         const int Many = 10_000;
         var cluster = new StoreCluster(cacheBytes: 1 << 20, rangeBytes: 64 << 10).Fill(Many, valueBytes: 100);
@@ -95,10 +95,10 @@ public sealed class KeptStatesTests
         );
 
         var sent = replicas
-            .Log.Where(static one => one.Effect.Kind == EffectKind.Send)
-            .Select(static one => one.Effect.Message)
+            .Log.Where(static entry => entry.Effect.Kind == EffectKind.Send)
+            .Select(static entry => entry.Effect.Message)
             .OfType<Chunks>()
-            .Sum(static one => one.BodyBytes);
+            .Sum(static chunks => chunks.BodyBytes);
         Assert.InRange(sent, cluster.StableAt(0).Header.Bytes / 100, cluster.StableAt(0).Header.Bytes / 20);
         Assert.InRange(LtHash.HashedByThisThread.Elements - before, 200, Many / 2); // includes scrubbed rows
         replicas.Pass(TimeSpan.FromSeconds(2));
@@ -110,7 +110,7 @@ public sealed class KeptStatesTests
     /// killed halfway.
     /// </summary>
     [Fact]
-    public void An_empty_replica_finishes_under_steady_writes_with_a_liar_and_a_kill()
+    public void An_empty_replica_catches_up_under_steady_writes_despite_a_lying_donor_and_a_crash()
     {
         const int Many = 2000;
         var cluster = new StoreCluster(cacheBytes: 1 << 20, logWindow: 16, rangeBytes: 16 << 10);
@@ -150,7 +150,7 @@ public sealed class KeptStatesTests
             .Written.Where(static batch => batch.Space == StoreCluster.Table)
             .Sum(static batch => batch.Rows.Length);
         Assert.InRange(fetched, Many, Many * 5 / 4);
-        Assert.Contains(replicas.Log, static one => one is { Of: 3, Effect.Kind: EffectKind.Accuse });
+        Assert.Contains(replicas.Log, static entry => entry is { Of: 3, Effect.Kind: EffectKind.Accuse });
     }
 
     private static bool IsWhole(StateSnapshot state) => Record.Exception(state.Verify) is null;

@@ -212,7 +212,7 @@ public sealed class LeftBehindTests
     /// A quorum signs checkpoint 36. One of its members has signed checkpoint 40 before the others reach 36.
     /// </summary>
     [Fact]
-    public void A_certified_checkpoint_is_fetched_even_if_one_of_its_signers_is_further()
+    public void A_certified_checkpoint_is_fetched_even_if_one_of_its_signers_is_further_ahead()
     {
         var behind = new ReplicaUnderTest(self: 3);
 
@@ -324,7 +324,7 @@ public sealed class LeftBehindTests
 
     /// <summary>Under load, a lagging replica catches up without a correct primary being replaced.</summary>
     [Fact]
-    public void No_view_change_is_needed_to_bring_a_replica_back()
+    public void A_replica_catches_up_without_a_view_change()
     {
         var cluster = new ClusterUnderTest();
         cluster.Cut.Add(3);

@@ -22,7 +22,7 @@ public sealed class NarrowLinkTests
     [InlineData(4, 5, 0)]
     [InlineData(16, 25, 0)]
     [InlineData(4, 5, 6)]
-    public void A_replica_gets_the_state_in_three_times_the_time_that_its_bytes_take(
+    public void A_transfer_takes_at_most_three_times_the_transmission_time_of_the_state(
         int replicas,
         int megabits,
         int pause
@@ -93,13 +93,13 @@ public sealed class NarrowLinkTests
         void Announce()
         {
             foreach (
-                var one in Enumerable
+                var checkpoint in Enumerable
                     .Range(0, self)
                     .Select(i => new Checkpoint(new(n), donor.State.ComputeDigest(), new(i)))
                     .ToArray()
             )
             {
-                behind.Step(one);
+                behind.Step(checkpoint);
                 Ask();
             }
         }

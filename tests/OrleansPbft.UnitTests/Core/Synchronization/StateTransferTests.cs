@@ -191,7 +191,7 @@ public sealed class StateTransferTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_restart_goes_on_from_rows_that_a_failed_read_has_left_unverified_if_they_are_sound(bool isSound)
+    public void A_restart_reuses_unverified_rows_only_if_they_are_intact(bool isSound)
     {
         var before = new StateUnderTest();
         before.Execute(StateUnderTest.Fill(200));
@@ -216,7 +216,7 @@ public sealed class StateTransferTests
         var donor = new StateUnderTest();
         donor.Execute(StateUnderTest.Fill(200));
         var snapshot = donor.State.TakeSnapshot();
-        var picky = new PickyService();
+        var picky = new RestoreRefusingService();
         var receiver = new StateUnderTest(picky);
         receiver.Execute(StateUnderTest.Fill(10));
         var before = (receiver.State.LastExecuted, receiver.Digest);
@@ -282,7 +282,7 @@ public sealed class StateTransferTests
     }
 
     /// <summary>A store that can refuse a state, or falsely claim that it took it.</summary>
-    private sealed class PickyService : IStateMachine
+    private sealed class RestoreRefusingService : IStateMachine
     {
         private readonly KeyValueStore _store = new();
 

@@ -194,7 +194,7 @@ public sealed class TransferTests
     /// from any replica.
     /// </summary>
     [Fact]
-    public void Chunks_that_nobody_asked_for_are_ignored()
+    public void Unrequested_chunks_are_ignored()
     {
         var donors = Donors();
         var fresh = new ReplicaUnderTest(self: 3);
@@ -270,7 +270,7 @@ public sealed class TransferTests
 
     /// <summary>A replica that fetches the state does not suspect the primary for what is late meanwhile.</summary>
     [Fact]
-    public void A_replica_that_is_behind_blames_nobody()
+    public void A_replica_that_is_behind_does_not_suspect_the_primary()
     {
         var behind = new ReplicaUnderTest(self: 3, configure: static o =>
             o with

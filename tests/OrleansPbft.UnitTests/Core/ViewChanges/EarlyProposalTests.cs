@@ -33,8 +33,8 @@ public sealed class EarlyProposalTests
         ];
         for (var n = 1; n <= 4; n++)
         {
-            foreach (var one in new[] { _a, _b, _c })
-                one.Execute(p[n]);
+            foreach (var replica in new[] { _a, _b, _c })
+                replica.Execute(p[n]);
         }
 
         var four = _a.State.ComputeDigest();
@@ -58,7 +58,7 @@ public sealed class EarlyProposalTests
         ViewChangeTests.Leave(_c, 1, 2);
         _view = Claims.NewView(
             _a.Options.Cluster,
-            [.. new[] { _a, _b, _c }.Select(static one => one.Broadcast<ViewChange>().Last())]
+            [.. new[] { _a, _b, _c }.Select(static replica => replica.Broadcast<ViewChange>().Last())]
         );
         Assert.Equal((4, p[5].Digest), (_view.Decision.Start.Sequence.Value, _view.Decision.ReproposalAt(new(5))));
     }
@@ -81,8 +81,8 @@ public sealed class EarlyProposalTests
         Deliver(); // the messages of _c reach _b before the NEW-VIEW does
         Step(_b, _c, () => _b.Step(_view));
         Deliver();
-        foreach (var one in new[] { _b, _c })
-            one.Step(Make.Commit(_other, 1));
+        foreach (var replica in new[] { _b, _c })
+            replica.Step(Make.Commit(_other, 1));
 
         Assert.True(
             _b.Replica.LastExecuted.Value < 5 && _c.Replica.LastExecuted.Value < 5,
@@ -90,10 +90,10 @@ public sealed class EarlyProposalTests
                 + $"(up to {_b.Replica.LastExecuted} and {_c.Replica.LastExecuted})."
         );
 
-        void Step(ReplicaUnderTest one, ReplicaUnderTest peer, Action step)
+        void Step(ReplicaUnderTest replica, ReplicaUnderTest peer, Action step)
         {
             step();
-            foreach (var vote in one.Votes)
+            foreach (var vote in replica.Votes)
                 late.Enqueue((peer, vote));
         }
 

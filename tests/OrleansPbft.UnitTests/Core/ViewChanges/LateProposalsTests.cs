@@ -122,6 +122,7 @@ public sealed class LateProposalsTests
         );
         Assert.True(works, $"nothing for an hour: {cluster}");
 
-        ViewChange Said(int i, long view) => cluster.BroadcastBy<ViewChange>(i).Last(one => one.View.Number == view);
+        ViewChange Said(int i, long view) =>
+            cluster.BroadcastBy<ViewChange>(i).Last(viewChange => viewChange.View.Number == view);
     }
 }

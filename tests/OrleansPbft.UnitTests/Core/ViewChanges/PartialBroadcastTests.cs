@@ -182,14 +182,14 @@ public sealed class PartialBroadcastTests
     /// have prepared that digest.
     /// </summary>
     [Fact]
-    public void The_correct_replicas_can_always_decide_however_often_the_digest_at_n_changed()
+    public void Correct_replicas_can_decide_a_new_view_however_often_the_digest_of_a_slot_changed()
     {
         // Replica 3 of four is Byzantine. Replica 1 prepares d at sequence number 1 in view 0, and is then cut off. The
         // others go through views 2, 3, 4 and 6, each with a proposal for that number that does not prepare.
         ReplicaUnderTest[] r = [new(0), new(1), new(2)];
         var d = Make.PrePrepare(1, Make.Ping());
-        foreach (var one in r)
-            one.Step(d);
+        foreach (var replica in r)
+            replica.Step(d);
         r[1].Step(Make.Prepare(d, 2));
         Assert.NotEmpty(r[1].Events(ProtocolEventKind.Prepared));
         for (var view = 1L; view <= 6; view++)
@@ -236,8 +236,8 @@ public sealed class PartialBroadcastTests
         }
 
         r[1].StepAll(r[0].Broadcast<ViewChange>().Last(), r[2].Broadcast<ViewChange>().Last());
-        ViewChange[] all = [.. r.Select(static one => one.Broadcast<ViewChange>().Last())];
-        Assert.All(all, static one => Assert.Equal(new View(8), one.View));
+        ViewChange[] all = [.. r.Select(static replica => replica.Broadcast<ViewChange>().Last())];
+        Assert.All(all, static viewChange => Assert.Equal(new View(8), viewChange.View));
         Assert.Null(ViewChangeDecision.Decide(r[0].Options.Cluster, all));
 
         r[0].Step(all[1]);
@@ -249,7 +249,7 @@ public sealed class PartialBroadcastTests
         Assert.NotNull(
             ViewChangeDecision.Decide(
                 r[0].Options.Cluster,
-                [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]
+                [.. r.Select(static replica => replica.Broadcast<ViewChange>().Last())]
             )
         );
     }
@@ -259,7 +259,7 @@ public sealed class PartialBroadcastTests
     /// Byzantine replicas fall silent and the view ends.
     /// </summary>
     [Fact]
-    public void The_correct_replicas_can_decide_after_f_plus_1_signed_a_far_checkpoint_for_one_of_them()
+    public void Correct_replicas_can_decide_a_new_view_after_f_plus_1_confirm_a_far_checkpoint()
     {
         var cluster = new ClusterUnderTest(7);
         cluster.Submit(Make.Ping());
@@ -369,7 +369,7 @@ public sealed class PartialBroadcastTests
         ViewChangeTests.Leave(r[2], 0, 3);
         var decided = ViewChangeDecision.Decide(
             r[0].Options.Cluster,
-            [.. r.Select(static one => one.Broadcast<ViewChange>().Last())]
+            [.. r.Select(static replica => replica.Broadcast<ViewChange>().Last())]
         );
         Assert.Equal(proposal.Digest, decided?.ReproposalAt(new(1)));
         var again = new ReplicaUnderTest(

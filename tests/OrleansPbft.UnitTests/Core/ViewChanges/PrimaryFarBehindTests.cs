@@ -72,7 +72,9 @@ public sealed class PrimaryFarBehindTests
             cluster.Pass(TimeSpan.FromMinutes(1), () => correct.All(i => cluster[i].Replica.View.Number >= 2)),
             $"{cluster}"
         );
-        var wasPrepared = cluster.Events(0, ProtocolEventKind.Prepared).Any(static one => one.View.Number == 1);
+        var wasPrepared = cluster
+            .Events(0, ProtocolEventKind.Prepared)
+            .Any(static prepared => prepared.View.Number == 1);
 
         // 4. The network works again, but replica 3 stays down.
         cluster.AllowAll();

@@ -18,7 +18,7 @@ public sealed class ReproposalTests
     [Fact]
     public void A_replica_never_votes_against_the_reproposal_of_the_new_view()
     {
-        var (replica, digest, lie) = Misled();
+        var (replica, digest, lie) = AfterConflictingProposal();
         Assert.Empty(replica.Votes);
         Assert.Single(replica.Accusations);
 
@@ -39,7 +39,7 @@ public sealed class ReproposalTests
     [Fact]
     public void A_committed_batch_stays_chosen_in_the_next_view()
     {
-        var (replica, digest, lie) = Misled();
+        var (replica, digest, lie) = AfterConflictingProposal();
         foreach (var i in new[] { 0, 1, 2 })
             replica.Step(new Checkpoint(new(4), digest, new(i)));
         ViewChangeTests.Leave(replica, 0, 2);
@@ -66,7 +66,7 @@ public sealed class ReproposalTests
     /// A faulty primary may have invented the time of a re-proposal, so the next leader does not build on it.
     /// </summary>
     [Fact]
-    public void A_new_leader_proposes_its_own_time_whatever_the_reproposals_have()
+    public void A_new_leader_proposes_its_own_time_regardless_of_the_timestamps_of_reproposals()
     {
         var primary = new ReplicaUnderTest(self: 1);
         PrePrepare[] proposals =
@@ -211,7 +211,7 @@ public sealed class ReproposalTests
     /// A replica in view 1 that has executed four batches. The NEW-VIEW re-proposed A at sequence number 5, and the
     /// replica has just received the Byzantine primary's conflicting proposal.
     /// </summary>
-    private static (ReplicaUnderTest Replica, Digest AtFour, PrePrepare Lie) Misled()
+    private static (ReplicaUnderTest Replica, Digest AtFour, PrePrepare Lie) AfterConflictingProposal()
     {
         var replica = new ReplicaUnderTest(self: 3);
         PrePrepare[] proposals =

@@ -41,7 +41,7 @@ public sealed class UnsentNewViewTests
         cluster.Give(0, Input.Of(Make.Request(4)));
         Assert.True(
             cluster.Pass(TimeSpan.FromSeconds(1), () =>
-                cluster.Events(3, ProtocolEventKind.Prepared).Any(static one => one.Sequence.Value == 5)
+                cluster.Events(3, ProtocolEventKind.Prepared).Any(static prepared => prepared.Sequence.Value == 5)
             ),
             $"{cluster}"
         );

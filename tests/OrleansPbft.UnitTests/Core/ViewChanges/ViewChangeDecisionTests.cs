@@ -24,8 +24,8 @@ public sealed class ViewChangeDecisionTests
     {
         var cluster = new ClusterSize(replicas);
 
-        Assert.Null(ViewChangeDecision.Decide(cluster, [.. Ignorant(cluster.Quorum - 1, from: 0)]));
-        Assert.Equal(Chosen(), Decide(cluster, [.. Ignorant(cluster.Quorum, from: 0)]));
+        Assert.Null(ViewChangeDecision.Decide(cluster, [.. WithEmptyLogs(cluster.Quorum - 1, from: 0)]));
+        Assert.Equal(Chosen(), Decide(cluster, [.. WithEmptyLogs(cluster.Quorum, from: 0)]));
     }
 
     /// <summary>
@@ -80,7 +80,7 @@ public sealed class ViewChangeDecisionTests
 
     /// <summary>A1: if another digest was prepared in a later view, the earlier one cannot have committed.</summary>
     [Fact]
-    public void A_later_certificate_speaks_against_an_earlier_one()
+    public void A_later_certificate_counts_against_an_earlier_certificate()
     {
         // B fails A2, A fails A1.
         Assert.Null(Decide(4, Of(0, "1:A@0", "1:A@0"), Of(1, "1:B@1", "1:B@1"), Of(2, "", "1:A@0")));
@@ -151,7 +151,7 @@ public sealed class ViewChangeDecisionTests
             [
                 Of(0, "1:A@2", "1:A@2"),
                 .. Enumerable.Range(1, naming - 1).Select(static i => Of(i, "", "1:A@2")),
-                .. Ignorant(agreeing - naming, from: naming),
+                .. WithEmptyLogs(agreeing - naming, from: naming),
                 .. Enumerable.Range(agreeing, q - agreeing).Select(static i => Of(i, "1:B@3", "1:C@3")),
             ];
 
@@ -165,7 +165,7 @@ public sealed class ViewChangeDecisionTests
     /// numbers, not even a null batch.
     /// </summary>
     [Fact]
-    public void Nothing_is_reproposed_where_a_member_has_dropped_its_log()
+    public void Nothing_is_reproposed_at_or_below_the_highest_stable_checkpoint()
     {
         Assert.Equal(
             StartsAt(4),
@@ -192,7 +192,7 @@ public sealed class ViewChangeDecisionTests
 
     /// <summary>Proposals alone prove nothing. If nobody prepared a batch, it has not committed.</summary>
     [Fact]
-    public void A_batch_that_nobody_prepared_is_not_chosen() =>
+    public void A_batch_that_no_replica_prepared_is_not_chosen() =>
         Assert.Equal(Chosen(), Decide(4, Of(0, "", "1:A@0"), Of(1, "", "1:A@0"), Of(2, "", "1:A@0")));
 
     /// <summary>

@@ -6,11 +6,11 @@ public sealed class ViewChangeMessageTests
     private static readonly LogEntry Entry = new(new(5), Make.Digest("a"), new(1));
 
     [Fact]
-    public void Two_view_changes_say_the_same_only_if_all_their_fields_are_equal()
+    public void Two_view_changes_have_the_same_content_only_if_all_their_fields_are_equal()
     {
-        var one = Of();
+        var original = Of();
 
-        Assert.True(one.HasSameContent(Of()));
+        Assert.True(original.HasSameContent(Of()));
         Assert.All(
             [
                 Of(view: 4),
@@ -22,7 +22,7 @@ public sealed class ViewChangeMessageTests
                 Of(prePrepared: [Entry with { View = new(2) }]),
                 Of(prePrepared: []),
             ],
-            other => Assert.False(one.HasSameContent(other) || other.HasSameContent(one))
+            other => Assert.False(original.HasSameContent(other) || other.HasSameContent(original))
         );
     }
 

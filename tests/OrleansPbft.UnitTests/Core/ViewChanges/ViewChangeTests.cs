@@ -153,7 +153,7 @@ public sealed class ViewChangeTests
 
     /// <summary>The VIEW-CHANGE is durable before it is sent, and contains the stable checkpoint, P and Q.</summary>
     [Fact]
-    public void A_view_change_says_what_is_in_the_log()
+    public void A_view_change_reports_the_contents_of_the_log()
     {
         var backup = new ReplicaUnderTest(); // the checkpoint interval is 4
         backup.WithFirstBatch();
@@ -198,12 +198,12 @@ public sealed class ViewChangeTests
         backup.StepAll(a);
         backup.Step(Make.Prepare(a, 1)); // A prepared in view 0
         Leave(backup, 0, 2);
-        Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
+        Assert.Equal([Entry(1, a.Digest, 0)], LastViewChangeOf(backup).Prepared);
 
         // Views 1 and 2 never begin here. The NEW-VIEW of view 4 is based on replicas that have not pre-prepared A, and
         // chooses a null batch.
         Leave(backup, 0, 2);
-        Assert.Equal([Entry(1, a.Digest, 0)], SaidBy(backup).Prepared);
+        Assert.Equal([Entry(1, a.Digest, 0)], LastViewChangeOf(backup).Prepared);
         Enter(
             backup,
             NewView(backup, 4, Of(0, "2:B@1", "2:B@1", view: 4), Of(1, "", "2:B@1", view: 4), Of(2, view: 4))
@@ -211,7 +211,7 @@ public sealed class ViewChangeTests
         backup.Step(Make.Prepare(new PrePrepare(new(4), new(1), BatchEncoding.Null, new(0)), 1));
         Leave(backup, 1, 2);
 
-        var said = SaidBy(backup);
+        var said = LastViewChangeOf(backup);
         Assert.Equal([Entry(1, BatchEncoding.Null.Digest, 4)], said.Prepared);
         Assert.Equal(
             new[] { Entry(1, a.Digest, 0), Entry(1, BatchEncoding.Null.Digest, 4) }.OrderBy(static e => e.Digest),
@@ -250,7 +250,7 @@ public sealed class ViewChangeTests
 
         Leave(backup, 0, 2);
 
-        var said = SaidBy(backup);
+        var said = LastViewChangeOf(backup);
         Assert.Empty(said.Prepared);
         Assert.Equal(proposed[^4..].Order(), said.PrePrepared.Select(static q => q.Digest));
     }
@@ -295,7 +295,7 @@ public sealed class ViewChangeTests
         backup.Step(Of(2, view: 9));
 
         Assert.Equal((new View(5), false), (backup.Replica.View, backup.Replica.IsActive));
-        Assert.Equal(new(5), SaidBy(backup).View);
+        Assert.Equal(new(5), LastViewChangeOf(backup).View);
         backup.Step(Of(4, view: 6));
         Assert.Equal(new View(6), backup.Replica.View);
     }
@@ -306,7 +306,7 @@ public sealed class ViewChangeTests
     [InlineData(5)]
     [InlineData(7)]
     [InlineData(10)]
-    public void F_replicas_far_ahead_move_nobody(int replicas)
+    public void F_replicas_far_ahead_cause_no_view_change(int replicas)
     {
         var backup = new ReplicaUnderTest(1, replicas);
         for (var view = 1000; view < 1010; view++)
@@ -417,7 +417,7 @@ public sealed class ViewChangeTests
 
     internal static NewView NewView(ReplicaUnderTest replica, long view, params ViewChange[] set)
     {
-        Assert.All(set, one => Assert.Equal(view, one.View.Number));
+        Assert.All(set, viewChange => Assert.Equal(view, viewChange.View.Number));
         return Claims.NewView(replica.Options.Cluster, set);
     }
 
@@ -427,7 +427,7 @@ public sealed class ViewChangeTests
         Assert.Equal((newView.View, true), (replica.Replica.View, replica.Replica.IsActive));
     }
 
-    internal static ViewChange SaidBy(ReplicaUnderTest replica) => replica.Broadcast<ViewChange>().Last();
+    internal static ViewChange LastViewChangeOf(ReplicaUnderTest replica) => replica.Broadcast<ViewChange>().Last();
 
     private static LogEntry Entry(long n, Digest digest, long view) => new(new(n), digest, new(view));
 

@@ -130,8 +130,8 @@ public sealed class VotesTests
         x.Step(new Checkpoint(new(8), D("taken back"), new(2)));
 
         // View 1: b begins it with the VIEW-CHANGEs of a, b and the Byzantine replica.
-        foreach (var one in new[] { a, b, x })
-            ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
+        foreach (var replica in new[] { a, b, x })
+            ViewChangeTests.Leave(replica, replica == b ? [0, 2] : [1, 2]);
         var said = a.Broadcast<ViewChange>().Last();
         b.Step(said);
         b.Step(Of(2, view: 1, held: new(new(4), d4)));
@@ -185,8 +185,8 @@ public sealed class VotesTests
         Assert.Equal((10, 10), (a.Replica.LastExecuted.Value, x.Replica.LastExecuted.Value));
 
         // View 2: the Byzantine replica begins it with the VIEW-CHANGEs of b, x and itself, by the rules.
-        foreach (var one in new[] { b, x })
-            ViewChangeTests.Leave(one, one == b ? [0, 2] : [1, 2]);
+        foreach (var replica in new[] { b, x })
+            ViewChangeTests.Leave(replica, replica == b ? [0, 2] : [1, 2]);
         var lie = Of(2, view: 2, held: new(new(8), d8)); // a, x and the Byzantine replica have signed this state
         var second = Claims.NewView(
             b.Options.Cluster,
@@ -203,7 +203,7 @@ public sealed class VotesTests
     /// A replica may accept a proposal while its state is wrong, and say COMMIT for it once it is repaired.
     /// </summary>
     [Fact]
-    public void A_repaired_replica_remembers_what_it_committed_to()
+    public void A_repaired_replica_remembers_its_commits()
     {
         var donors = Donors(last: 4);
         var corrupted = new ReplicaUnderTest(self: 3).WithFirstBatch();

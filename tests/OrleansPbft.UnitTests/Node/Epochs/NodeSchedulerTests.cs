@@ -33,7 +33,7 @@ public sealed class NodeSchedulerTests
     }
 
     [Fact]
-    public void A_wait_that_ends_elsewhere_wakes_the_node_and_continues_in_its_next_step()
+    public void A_wait_completed_from_outside_wakes_the_node_and_continues_in_its_next_step()
     {
         var (early, outer) = (new TaskCompletionSource(), SynchronizationContext.Current);
         StartAfter(() => _scheduler.Delay(Second, early), 1);
@@ -73,7 +73,7 @@ public sealed class NodeSchedulerTests
     }
 
     [Fact]
-    public void Nothing_continues_once_it_has_stopped()
+    public void A_stopped_scheduler_runs_no_continuations()
     {
         StartAfter(() => _scheduler.Delay(Second), 1);
         _scheduler.RunDue();

@@ -18,7 +18,7 @@ public sealed class ClientShareProperties
     [InlineData(6, 100, 1)]
     [InlineData(6, 100, 40)] // more than a group tracks
     [InlineData(40, 9, 0)]
-    public void Neither_decoys_nor_small_turns_get_an_organisation_more_time(int keys, int work, int decoys) =>
+    public void Neither_decoy_keys_nor_short_calls_get_an_organisation_more_time(int keys, int work, int decoys) =>
         Assert.InRange(
             ShareOf(Honest, [.. Enumerable.Repeat(new Key(work), keys), .. Enumerable.Repeat(Decoy, decoys)]),
             0.45,
@@ -30,7 +30,7 @@ public sealed class ClientShareProperties
         Assert.InRange(ShareOf(Honest, Honest with { Work = 200 }, new(Work: 100)), 0.2, 0.35);
 
     [Fact]
-    public void A_parked_read_keeps_nobody_busy() =>
+    public void A_parked_read_does_not_keep_its_client_busy() =>
         Assert.InRange(ShareOf(Honest, new Key(Work: 0.05, Pause: 2000, Burst: 12, LostReads: int.MaxValue)), 0.85, 1);
 
     [Theory]
@@ -41,7 +41,7 @@ public sealed class ClientShareProperties
         Assert.InRange(ShareOf(Honest, new Key(work, Pause: 100, Age: age, LostReads: lostReads)), 0.98, 1);
 
     [Fact]
-    public void A_light_writer_behind_long_turns_does_not_become_busy() =>
+    public void A_light_writer_queued_behind_long_calls_does_not_become_busy() =>
         Assert.InRange(ShareOf(Honest with { Work = 1200 }, new Key(Work: 1, Pause: 100)), 0.95, 1);
 
     [Fact]
@@ -56,7 +56,7 @@ public sealed class ClientShareProperties
         });
 
     [Fact]
-    public void A_replica_idles_for_a_client_no_longer_than_that_client_has_earned() =>
+    public void A_replica_idles_for_a_client_only_in_proportion_to_the_calls_of_that_client() =>
         Assert.All(Enumerable.Range(0, Seeds), static seed =>
         {
             var key = AnyKey(new(seed));

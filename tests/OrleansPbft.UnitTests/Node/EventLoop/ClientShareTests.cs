@@ -34,7 +34,7 @@ public sealed class ClientShareTests
     [InlineData(1000, 2, true)]
     [InlineData(250, 128, false)]
     [InlineData(300, 128, true)]
-    public void A_starved_client_is_busy_for_a_moment(int waited, int age, bool isBusy)
+    public void A_starved_client_briefly_counts_as_busy(int waited, int age, bool isBusy)
     {
         _shares.OnAsked(Make.Id(1), isRead: false, age * Millisecond);
         _time.Advance(waited * Millisecond);
@@ -50,7 +50,11 @@ public sealed class ClientShareTests
     [InlineData(false, true, false)]
     [InlineData(true, false, false)] // a parked read
     [InlineData(false, false, true)]
-    public void Dropped_messages_parked_reads_and_idle_time_make_nobody_busy(bool isRead, bool isDropped, bool isIdle)
+    public void Dropped_messages_parked_reads_and_idle_time_make_no_client_busy(
+        bool isRead,
+        bool isDropped,
+        bool isIdle
+    )
     {
         var answered = Make.Id(isDropped ? 2 : 1);
         _shares.SetIdle(isIdle);
@@ -64,7 +68,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void A_debt_holds_nobody_back_once_the_busy_client_has_left()
+    public void A_debt_throttles_no_client_once_the_busy_client_has_left()
     {
         Call(times: 500);
         _shares.Charge(Make.Client(2), new(3000 * Millisecond));
@@ -76,7 +80,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void A_lone_client_owes_a_newcomer_its_last_two_turns_and_no_more()
+    public void A_lone_client_owes_a_new_client_only_its_last_two_charges()
     {
         for (var turn = 0; turn < 10; turn++)
         {
@@ -91,7 +95,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void A_rival_that_is_busy_only_at_a_backup_piles_up_no_debt_there()
+    public void Debt_does_not_accumulate_at_a_backup_where_only_the_competing_client_is_busy()
     {
         for (var turn = 0; turn < 200; turn++)
         {
@@ -132,7 +136,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void Two_clients_that_have_shared_a_replica_owe_a_newcomer_nothing()
+    public void Two_clients_that_have_shared_a_replica_owe_a_new_client_nothing()
     {
         for (var turn = 0; turn < 1000; turn++)
         {
@@ -200,7 +204,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void An_organisation_has_one_burst_of_long_calls_and_only_their_senders_wait()
+    public void An_organisation_has_one_burst_of_long_calls_and_only_their_senders_are_throttled()
     {
         Call(times: 1);
         _shares.OnAsked(Make.Id(1, client: 17), isRead: false);
@@ -212,7 +216,7 @@ public sealed class ClientShareTests
     }
 
     [Fact]
-    public void A_crowd_of_new_keys_erases_no_debt()
+    public void Many_new_keys_erase_no_debt()
     {
         Call(times: 50);
         _shares.Charge(Make.Client(10), new(900 * Millisecond));

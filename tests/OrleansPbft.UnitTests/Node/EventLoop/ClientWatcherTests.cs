@@ -13,7 +13,12 @@ public sealed class ClientWatcherTests : DraftTestBase
     [InlineData(false, 2, 1, false)]
     [InlineData(true, 0, 5, false)]
     [InlineData(false, 0, 5, false)]
-    public void Only_the_primary_s_next_batch_keeps_a_client_busy(bool isDraft, int sender, int sequence, bool isBusy)
+    public void Only_the_next_batch_of_the_primary_keeps_a_client_busy(
+        bool isDraft,
+        int sender,
+        int sequence,
+        bool isBusy
+    )
     {
         var time = new ManualTime();
         var clock = new HostClock(time);

@@ -34,7 +34,7 @@ public sealed class DelayQueueTests : IEnvelopeSink
     }
 
     [Fact]
-    public void A_healed_replicas_queue_sends_the_rest_at_once_and_accepts_nothing_more()
+    public void The_queue_of_a_healed_replica_sends_the_rest_at_once_and_accepts_nothing_more()
     {
         _queue.TryAdd(new ReplicaId(0), Envelope(1));
         _queue.TryAdd(new ReplicaId(0), Envelope(2));

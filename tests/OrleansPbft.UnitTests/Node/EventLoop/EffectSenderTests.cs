@@ -16,7 +16,7 @@ public sealed class EffectSenderTests
 
     /// <summary>A few large results can take too much memory, so the loop takes no inputs while too many bytes wait.</summary>
     [Fact]
-    public void Large_results_that_wait_hold_up_the_replica()
+    public void Too_many_bytes_of_unsent_results_pause_the_replica()
     {
         Answer(times: 32);
         Assert.True(_sender.HasRoom);
@@ -32,7 +32,7 @@ public sealed class EffectSenderTests
     /// A batch can have 64 MiB of results. The backups would hear nothing until all of them were authenticated.
     /// </summary>
     [Fact]
-    public void A_heartbeat_waits_only_for_a_slice_of_large_results()
+    public void A_heartbeat_waits_for_only_one_slice_of_large_results()
     {
         Answer(times: 100);
         _sender.Flush(default);

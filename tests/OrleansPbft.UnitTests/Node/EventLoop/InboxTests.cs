@@ -17,7 +17,7 @@ public sealed class InboxTests
     private Inbox Inbox => _backup.Loop.Inbox;
 
     [Fact]
-    public void A_flood_of_one_peer_is_dropped_and_the_others_are_heard_next()
+    public void A_flood_from_one_peer_is_dropped_and_other_peers_are_served_next()
     {
         var options = _backup.Context.Options;
 
@@ -28,7 +28,7 @@ public sealed class InboxTests
     }
 
     [Fact]
-    public void A_lane_is_bounded_in_bytes_too()
+    public void A_queue_is_bounded_in_bytes_too()
     {
         var bytes = (8L * _backup.Context.Verifier.Limits.MaxEnvelopeBytes) + _backup.Context.Options.MaxPendingBytes;
         var large = new byte[1 << 20];
@@ -71,7 +71,7 @@ public sealed class InboxTests
 
         _backup.Loop.Forget(new(1));
 
-        Assert.Equal((1, waiting), (Inbox.Count, _backup.Watch.Dropped[DropReason.Forgotten]));
+        Assert.Equal((1, waiting), (Inbox.Count, _backup.Observed.Dropped[DropReason.Forgotten]));
         Assert.Equal(2, Take().Origin);
     }
 
@@ -80,7 +80,7 @@ public sealed class InboxTests
     /// waking for them. When the peer returns, its new messages are verified even if all other peers are silent.
     /// </summary>
     [Fact]
-    public void A_peer_is_heard_again_after_its_waiting_messages_were_dropped()
+    public void Messages_of_a_peer_are_accepted_again_after_its_waiting_messages_were_dropped()
     {
         _backup.Flood(LoopUnderTest.HealthOf(1) with { Bytes = new byte[1 << 20] });
         _backup.Loop.Forget(new(1));
@@ -96,7 +96,7 @@ public sealed class InboxTests
     private int Fill(IncomingEnvelope envelope)
     {
         var before = Inbox.Count;
-        while (!_backup.Watch.Dropped.Remove(DropReason.NoRoom))
+        while (!_backup.Observed.Dropped.Remove(DropReason.NoRoom))
             _backup.Loop.Deliver(envelope);
         return Inbox.Count - before;
     }

@@ -32,15 +32,15 @@ public sealed class ParallelVerificationTests
 
         var backup = Verify(
             isParallel: true,
-            [.. _requests.Select(one => Of(one.Envelope, IncomingEnvelope.FromClients))]
+            [.. _requests.Select(request => Of(request.Envelope, IncomingEnvelope.FromClients))]
         );
 
-        var stepped = backup.Watch.Steps.Where(static step => step.Input.Kind == InputKind.Request);
+        var stepped = backup.Observed.Steps.Where(static step => step.Input.Kind == InputKind.Request);
         Assert.Equal(
-            _requests.Select(static one => one.Id).Where(static id => id.Number != 21),
+            _requests.Select(static request => request.Id).Where(static id => id.Number != 21),
             stepped.Select(static step => step.Input.Request.Id)
         );
-        Assert.Equal(new(RejectReason.BadSignature, 1), Assert.Single(backup.Watch.Rejected));
+        Assert.Equal(new(RejectReason.BadSignature, 1), Assert.Single(backup.Observed.Rejected));
     }
 
     [Theory]
@@ -60,11 +60,11 @@ public sealed class ParallelVerificationTests
         {
             var backup = Verify(isParallel, relayed);
 
-            var proposal = Assert.Single(backup.Watch.Steps, static step => step.Input.Kind == InputKind.PrePrepare);
+            var proposal = Assert.Single(backup.Observed.Steps, static step => step.Input.Kind == InputKind.PrePrepare);
             Assert.Equal(isSpoiled, proposal.Input.PrePrepare.IsUnauthenticated);
             Assert.Equal(
-                _requests.Select(static one => one.Id),
-                proposal.Input.PrePrepare.Batch.Requests.Select(static one => one.Id)
+                _requests.Select(static request => request.Id),
+                proposal.Input.PrePrepare.Batch.Requests.Select(static request => request.Id)
             );
         }
     }
@@ -102,7 +102,7 @@ public sealed class ParallelVerificationTests
 
         backup.Run();
 
-        Assert.Equal((null, isParallel), (backup.Watch.Halted, helped.IsSet));
+        Assert.Equal((null, isParallel), (backup.Observed.Halted, helped.IsSet));
         return backup;
     }
 

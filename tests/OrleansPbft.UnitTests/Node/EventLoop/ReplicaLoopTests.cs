@@ -12,10 +12,10 @@ public sealed class ReplicaLoopTests
 
     private ReplicaLoop Loop => _primary.Loop;
 
-    private List<Arrival> Steps => _primary.Watch.Steps;
+    private List<Arrival> Steps => _primary.Observed.Steps;
 
     private PrePrepare[] Proposals =>
-        [.. _primary.Sent.Messages.Select(static one => one.Message).OfType<PrePrepare>()];
+        [.. _primary.Sent.Messages.Select(static sent => sent.Message).OfType<PrePrepare>()];
 
     [Fact]
     public void No_message_leaves_before_its_records_are_durable()
@@ -28,7 +28,7 @@ public sealed class ReplicaLoopTests
 
         Loop.Flush();
 
-        var (to, _) = Assert.Single(_primary.Sent.Messages, static one => one.Message is PrePrepare);
+        var (to, _) = Assert.Single(_primary.Sent.Messages, static sent => sent.Message is PrePrepare);
         Assert.Equal(ReplicaSet.FirstN(4), to); // its own replica votes on it too
         Assert.False(_primary.Step());
     }
@@ -50,7 +50,7 @@ public sealed class ReplicaLoopTests
     [Fact]
     public void An_iteration_of_slow_inputs_ends_early()
     {
-        _primary.Watch.DuringStep = () => _primary.Time.Advance(TimeSpan.FromMilliseconds(10));
+        _primary.Observed.DuringStep = () => _primary.Time.Advance(TimeSpan.FromMilliseconds(10));
         for (var i = 0; i < 10; i++)
             Loop.Deliver(LoopUnderTest.HealthOf(1));
 
@@ -102,14 +102,14 @@ public sealed class ReplicaLoopTests
         Loop.Flush();
 
         Assert.Empty(Proposals);
-        Assert.IsType<IOException>(_primary.Watch.Halted);
+        Assert.IsType<IOException>(_primary.Observed.Halted);
         Assert.Equal(("IOException: The disk is gone.", Instant.Never), (Loop.Halted, Loop.WakeAt));
     }
 
     [Fact]
-    public void A_replica_that_another_thread_halts_during_an_iteration_sends_nothing_of_it()
+    public void A_replica_halted_during_an_iteration_sends_nothing_from_that_iteration()
     {
-        _primary.Watch.DuringStep = () => Loop.Halt(new IOException("Somebody has halted it."));
+        _primary.Observed.DuringStep = () => Loop.Halt(new IOException("Somebody has halted it."));
         Ask(1);
 
         Assert.False(_primary.Step());
@@ -120,7 +120,7 @@ public sealed class ReplicaLoopTests
     /// Otherwise batches would get timestamps from the old clock for as long as this replica is the primary.
     /// </summary>
     [Fact]
-    public void Replica_and_leader_are_told_when_the_wall_clock_was_set()
+    public void Replica_and_leader_are_notified_when_the_wall_clock_is_set()
     {
         Assert.Equal([Make.Noon], WallClocksTold());
 
@@ -145,7 +145,7 @@ public sealed class ReplicaLoopTests
     [Fact]
     public void Injected_faults_never_drop_the_hosts_own_inputs()
     {
-        _primary.Context.Faults!.Set(new Deaf(new(new(0), new(4), Signer: null!, new(1))));
+        _primary.Context.Faults!.Set(new DropAllInputs(new(new(0), new(4), Signer: null!, new(1))));
         Steps.Clear();
 
         Ask(1);
@@ -200,7 +200,7 @@ public sealed class ReplicaLoopTests
     /// starts or during a flush.
     /// </summary>
     [Fact]
-    public void A_replica_is_told_of_every_state_that_its_journal_keeps()
+    public void A_replica_is_notified_of_every_state_that_its_journal_saves()
     {
         var replica = new LoopUnderTest();
         replica.Journal.OnStateSaved(new(8));
@@ -210,13 +210,13 @@ public sealed class ReplicaLoopTests
         replica.Loop.Flush();
         replica.Journal.OnStateSaved(new(24));
 
-        var told = replica.Run().Watch.Steps.Where(static step => step.Input.Kind == InputKind.StateSaved);
+        var told = replica.Run().Observed.Steps.Where(static step => step.Input.Kind == InputKind.StateSaved);
 
         Assert.Equal([8, 16, 24], told.Select(static step => step.Input.Saved.Value));
     }
 
     [Fact]
-    public void The_end_of_an_epoch_is_told_only_when_the_journal_leads_to_it()
+    public void The_end_of_an_epoch_is_reported_only_after_the_journal_is_flushed()
     {
         var alone = new LoopUnderTest(
             static context => context with { Options = new() { Cluster = new(1) } },
@@ -241,9 +241,13 @@ public sealed class ReplicaLoopTests
     private void Ask(int client) => Loop.Deliver(RequestOf(client));
 
     private Instant[] WallClocksTold() =>
-        [.. Steps.Where(static one => one.Input.Kind == InputKind.WallClock).Select(static one => one.Input.WallTime)];
+        [
+            .. Steps
+                .Where(static step => step.Input.Kind == InputKind.WallClock)
+                .Select(static step => step.Input.WallTime),
+        ];
 
-    private sealed class Deaf(BehaviourContext context) : Behaviour(context)
+    private sealed class DropAllInputs(BehaviourContext context) : Behaviour(context)
     {
         public override bool Accepts(in Input input) => false;
     }

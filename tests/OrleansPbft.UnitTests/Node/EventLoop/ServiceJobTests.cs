@@ -89,7 +89,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void The_trial_of_a_poll_is_charged_to_scheduled_work_while_somebody_reads()
+    public void The_trial_of_a_poll_is_charged_to_scheduled_work_while_a_client_reads()
     {
         Deliver(Make.Read(1, client: 1, "0"));
         RunJobs();
@@ -101,7 +101,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void A_client_that_waits_for_a_trial_does_not_become_idle_by_the_messages_of_another()
+    public void A_client_that_waits_for_a_trial_stays_busy_while_other_clients_are_charged()
     {
         Clients.OnAsked(Make.Id(1, client: 1), isRead: false);
         Try(Make.Request(1, client: 2, operations: "2000"));
@@ -186,7 +186,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void One_job_of_reads_goes_before_each_trial()
+    public void One_read_job_runs_before_each_trial()
     {
         Try(Make.Request(1, client: 1, operations: "0"));
         var trial = Replica.LastTrial!;
@@ -238,7 +238,7 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData("bob", 30, false)]
     [InlineData("bob", 50, true)]
     [InlineData("bob", 50, false, 20)]
-    public void A_long_call_ends_only_a_request_of_several_users(
+    public void A_long_call_ends_a_request_early_only_if_several_users_share_the_request(
         string second,
         int milliseconds,
         bool ends,
@@ -260,7 +260,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void A_read_without_an_answer_keeps_no_replica_idle()
+    public void An_unanswered_read_does_not_keep_the_replica_idle()
     {
         for (var number = 1; number <= 30; number++)
         {
@@ -277,7 +277,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void Background_reads_are_no_reason_to_throttle()
+    public void Background_reads_cause_no_throttling()
     {
         Deliver(Make.Read(1, client: 1, "+0"));
         Deliver(Make.Read(1, client: 2, "2000"));
@@ -287,7 +287,7 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void The_job_of_a_stopped_replica_gets_no_row()
+    public void The_job_of_a_stopped_replica_reads_no_row()
     {
         var began = _time.GetTimestamp();
         Deliver(Make.Read(1, client: 1, "100"));

@@ -42,7 +42,7 @@ public sealed class TimeShareTests
     }
 
     [Fact]
-    public void A_peer_that_repeats_itself_gets_a_twentieth_of_the_time()
+    public void A_peer_that_repeats_messages_gets_a_twentieth_of_the_time()
     {
         _work.OfInput = (InputKind.Vote, 10 * Millisecond);
 
@@ -86,7 +86,11 @@ public sealed class TimeShareTests
     [InlineData(0, 0.9, 1)]
     [InlineData(1, 0.19, 0.23)]
     [InlineData(5, 0.19, 0.23)]
-    public void A_client_with_costly_reads_gets_a_share_only_beside_other_clients(int others, double least, double most)
+    public void A_client_with_costly_reads_is_limited_only_while_other_clients_are_active(
+        int others,
+        double least,
+        double most
+    )
     {
         var share = MeasureShare(() =>
         {
@@ -133,7 +137,7 @@ public sealed class TimeShareTests
     }
 
     [Fact]
-    public void The_leader_holds_back_a_client_whose_requests_were_costly_until_nobody_else_asks()
+    public void The_leader_holds_back_a_costly_client_until_no_other_client_sends_requests()
     {
         Deliver(Make.Request(1, client: 1, operations: "0"));
         Deliver(Make.Request(1, client: 2, operations: "3000"));
@@ -201,7 +205,7 @@ public sealed class TimeShareTests
     }
 
     [Fact]
-    public void Two_clients_with_costly_reads_leave_the_node_no_idle_time()
+    public void Two_clients_with_costly_reads_still_use_all_the_time_of_the_node()
     {
         var share = MeasureShare(() =>
         {

@@ -282,7 +282,7 @@ public sealed class BehaviourTests
     }
 
     [Fact]
-    public void The_censor_drops_one_clients_requests_and_no_others()
+    public void A_censoring_replica_drops_the_requests_of_one_client_only()
     {
         using var censored = new FaultyReplica(Fault.Of(FaultMode.Silent)).WithFirstBatch();
         using var backup = new FaultyReplica(Fault.Censor(censored.Client.Client));
@@ -319,7 +319,7 @@ public sealed class BehaviourTests
     }
 
     [Fact]
-    public void The_replayer_sends_old_messages_of_its_own_and_of_others_again()
+    public void A_replaying_replica_resends_old_messages_of_itself_and_of_others()
     {
         using var replica = new FaultyReplica(Fault.Of(FaultMode.Replay)).WithFirstBatch();
         var foreign = replica.Put(99, "of a client").Envelope;

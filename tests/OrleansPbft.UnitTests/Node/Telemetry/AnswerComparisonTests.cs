@@ -15,7 +15,7 @@ public sealed class AnswerComparisonTests
             from client in Enumerable.Range(1, 512)
             select answers.Compare(Answer(replica, client));
 
-        Assert.Equal(3 * 512, found.Count(static one => one == (1, new ReplicaId(0))));
+        Assert.Equal(3 * 512, found.Count(static difference => difference == (1, new ReplicaId(0))));
     }
 
     private static Reply Answer(int replica, int client)

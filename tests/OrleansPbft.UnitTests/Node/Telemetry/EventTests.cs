@@ -15,19 +15,19 @@ public sealed class EventTests : IDisposable
     [Fact]
     public void Events_are_in_order_of_time_even_if_a_replica_reports_late()
     {
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 1);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 100, view: 1);
         EventsOf(1).Add(EventKind.Suspected, new(90), view: 0);
         EventsOf(3).Add(EventKind.BatchFetched, new(300), view: 1);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 200, view: 1, about: 1);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 200, view: 1, about: 1);
 
         var listed = _replica.History.NewestEvents(10);
-        Assert.Equal([2, 1, 3, 2], listed.Select(static one => one.Replica));
-        Assert.Equal(listed.Select(static one => one.At).Order(), listed.Select(static one => one.At));
+        Assert.Equal([2, 1, 3, 2], listed.Select(static entry => entry.Replica));
+        Assert.Equal(listed.Select(static entry => entry.At).Order(), listed.Select(static entry => entry.At));
 
         // The trace lasts from time 100 to 200. Its last event was reported late and got the time 300, but still
         // belongs to the trace.
         var traced = _replica.History.Find("v1")!.Events;
-        Assert.Equal([(2, 0L), (1, 0L), (2, 200L)], traced.Select(static one => (one.Replica, one.AtUs)));
+        Assert.Equal([(2, 0L), (1, 0L), (2, 200L)], traced.Select(static entry => (entry.Replica, entry.AtUs)));
     }
 
     [Fact]
@@ -48,7 +48,7 @@ public sealed class EventTests : IDisposable
                 "replica 2 resent messages to replica 3, which lacked them",
                 "replica 2 resent messages to replica 1, which lacked them",
             ],
-            _replica.History.NewestEvents(100).Select(static one => one.Text)
+            _replica.History.NewestEvents(100).Select(static entry => entry.Text)
         );
     }
 
@@ -59,10 +59,10 @@ public sealed class EventTests : IDisposable
     {
         var cause = isSilent ? SuspicionCause.PrimarySilent : SuspicionCause.None;
 
-        _replica.Happen(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
-        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)cause);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
+        _replica.ReportEvent(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
+        _replica.ReportEvent(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)cause);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
 
         Assert.Equal(title, _replica.History.Find("v1")!.Title);
         Assert.Equal("ViewEntered", _replica.History.NewestEvents(1)[0].Kind);

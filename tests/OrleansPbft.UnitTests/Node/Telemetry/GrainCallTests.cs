@@ -127,7 +127,7 @@ public sealed class GrainCallTests : IDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void A_flood_of_failures_is_counted_whole_and_logged_in_part(bool isFinished)
+    public void A_flood_of_failures_is_fully_counted_and_partly_logged(bool isFinished)
     {
         var failure = isFinished ? ProtocolEventKind.NotAgreed : ProtocolEventKind.NotFinished;
         var verb = isFinished ? "on" : "finish";

@@ -39,7 +39,7 @@ public sealed class HealthTrackerTests
     [InlineData(0)]
     [InlineData(150)]
     [InlineData(380)]
-    public void Reports_fall_in_step_with_the_heartbeats_and_then_need_no_wake_ups(int offsetMilliseconds)
+    public void Health_reports_align_with_the_heartbeats_and_then_need_no_wake_ups(int offsetMilliseconds)
     {
         var clock = new HostClock(_time);
         var tracker = new HealthTracker(new(1), new() { Cluster = new(4) }, clock);
@@ -73,7 +73,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void A_replica_that_hears_all_but_is_not_heard_is_not_ready()
+    public void A_replica_that_receives_but_cannot_send_is_not_ready()
     {
         Start(4);
         _passes = static (from, _) => from != 3;
@@ -143,7 +143,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void A_short_view_change_does_not_show_but_an_endless_one_does()
+    public void A_short_view_change_does_not_affect_readiness_but_an_endless_view_change_does()
     {
         Start(4);
         foreach (var node in _nodes)
@@ -180,7 +180,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void A_wrong_clock_shows_long_before_it_costs_a_vote_and_two_stop_the_cluster()
+    public void A_wrong_clock_is_reported_long_before_it_costs_a_vote_and_two_stop_the_cluster()
     {
         Start(4);
 
@@ -199,7 +199,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void Messages_that_have_waited_for_a_restart_show_no_wrong_clock()
+    public void Messages_delayed_by_a_restart_do_not_suggest_a_wrong_clock()
     {
         Start(4);
         List<HealthMessage> waiting = [];
@@ -220,7 +220,7 @@ public sealed class HealthTrackerTests
     [Theory]
     [InlineData(false, true)]
     [InlineData(true, false)]
-    public void A_replica_is_ahead_of_a_quorum_that_stands_still_but_not_of_one_that_follows(bool follow, bool isAhead)
+    public void A_replica_is_ahead_of_a_stalled_quorum_but_not_of_a_progressing_quorum(bool follow, bool isAhead)
     {
         Start(4);
         _nodes[0].Progress = _nodes[0].Progress with { LastExecuted = new(20) };
@@ -241,7 +241,11 @@ public sealed class HealthTrackerTests
     [InlineData(4, 1, 0)]
     [InlineData(4, 3, 0)]
     [InlineData(7, 1, 1)]
-    public void Accused_peers_use_up_the_reserve_but_leave_a_replica_ready(int replicas, int accused, int tolerance)
+    public void Accused_peers_lower_the_fault_tolerance_but_leave_a_replica_ready(
+        int replicas,
+        int accused,
+        int tolerance
+    )
     {
         Start(replicas);
 
@@ -275,7 +279,7 @@ public sealed class HealthTrackerTests
     [Theory]
     [InlineData(4)]
     [InlineData(7)]
-    public void Whatever_f_liars_say_the_others_are_ready_and_know_their_clocks_to_be_right(int replicas)
+    public void F_lying_replicas_cannot_make_the_others_unready_or_distrust_their_clocks(int replicas)
     {
         Start(replicas);
         var (random, correct) = (new Random(1), replicas - ((replicas - 1) / 3));
@@ -325,7 +329,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void Five_flushes_change_the_verdict_however_rare_they_are()
+    public void Five_flushes_decide_whether_a_disk_is_slow_however_rare_they_are()
     {
         Start(4);
         Flush(times: 20, 2, 2, 2, 2);
@@ -371,7 +375,7 @@ public sealed class HealthTrackerTests
     }
 
     [Fact]
-    public void A_disk_is_not_slow_beside_peers_that_cannot_take_over()
+    public void A_disk_is_not_reported_as_slow_if_the_faster_peers_cannot_take_over()
     {
         Start(4);
         Flush(times: 5, 100, 2, 2, 2);
@@ -388,7 +392,7 @@ public sealed class HealthTrackerTests
     [InlineData(4)]
     [InlineData(5)]
     [InlineData(7)]
-    public void Liars_neither_make_a_disk_slow_nor_hide_a_slow_one(int replicas)
+    public void Lying_replicas_can_neither_fake_nor_hide_a_slow_disk(int replicas)
     {
         Start(replicas);
         var (claimed, correct) = (1L, replicas - ((replicas - 1) / 3));

@@ -29,10 +29,10 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_state_transfer_is_a_span_from_its_first_target_to_its_end()
     {
-        _replica.Happen(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
-        _replica.Happen(ProtocolEventKind.DonorDropped, at: 200, about: 3);
-        _replica.Happen(ProtocolEventKind.TransferStarted, at: 300, sequence: 16);
-        _replica.Happen(ProtocolEventKind.TransferCompleted, at: 400, sequence: 16, amount: 5000);
+        _replica.ReportEvent(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.DonorDropped, at: 200, about: 3);
+        _replica.ReportEvent(ProtocolEventKind.TransferStarted, at: 300, sequence: 16);
+        _replica.ReportEvent(ProtocolEventKind.TransferCompleted, at: 400, sequence: 16, amount: 5000);
 
         Assert.Equal(
             ("state-transfer", 300, default),
@@ -50,9 +50,9 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_transfer_that_repairs_a_wrong_state_is_an_error()
     {
-        _replica.Happen(ProtocolEventKind.StateDiverged, at: 90, sequence: 8);
-        _replica.Happen(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
-        _replica.Happen(ProtocolEventKind.TransferCompleted, at: 200, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.StateDiverged, at: 90, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.TransferStarted, at: 100, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.TransferCompleted, at: 200, sequence: 8);
 
         Assert.Equal(
             (ActivityStatusCode.Error, "StateDiverged", "Diverged"),
@@ -66,14 +66,19 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_view_change_that_is_given_up_is_an_error_and_the_next_is_another_span()
     {
-        _replica.Happen(ProtocolEventKind.Suspected, at: 50, view: 0, amount: (long)SuspicionCause.Equivocation);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 1);
-        _replica.Happen(ProtocolEventKind.Suspected, at: 150, view: 1, amount: (long)SuspicionCause.NewViewOverdue);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 200, view: 2);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 300, view: 2, about: 2);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 400, view: 3);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 500, view: 3, about: 3);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 600, view: 7, about: 3);
+        _replica.ReportEvent(ProtocolEventKind.Suspected, at: 50, view: 0, amount: (long)SuspicionCause.Equivocation);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 100, view: 1);
+        _replica.ReportEvent(
+            ProtocolEventKind.Suspected,
+            at: 150,
+            view: 1,
+            amount: (long)SuspicionCause.NewViewOverdue
+        );
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 200, view: 2);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 300, view: 2, about: 2);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 400, view: 3);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 500, view: 3, about: 3);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 600, view: 7, about: 3);
 
         Assert.Equal(
             [
@@ -103,10 +108,10 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_view_change_span_names_the_last_suspicion_of_the_old_view()
     {
-        _replica.Happen(ProtocolEventKind.Suspected, at: 50, view: 4, amount: (long)SuspicionCause.NoProgress);
-        _replica.Happen(ProtocolEventKind.Suspected, at: 80, view: 4, amount: (long)SuspicionCause.Equivocation);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 100, view: 6);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 300, view: 6, about: 2);
+        _replica.ReportEvent(ProtocolEventKind.Suspected, at: 50, view: 4, amount: (long)SuspicionCause.NoProgress);
+        _replica.ReportEvent(ProtocolEventKind.Suspected, at: 80, view: 4, amount: (long)SuspicionCause.Equivocation);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 100, view: 6);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 300, view: 6, about: 2);
 
         Assert.Equal(
             (6L, "Equivocation", 200),
@@ -119,16 +124,16 @@ public sealed class MaintenanceSpanTests : IDisposable
     [Fact]
     public void A_checkpoint_that_is_not_sampled_has_no_span()
     {
-        _replica.Happen(ProtocolEventKind.Executed, at: 100, sequence: 8);
-        _replica.Happen(ProtocolEventKind.CheckpointStable, at: 200, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 100, sequence: 8);
+        _replica.ReportEvent(ProtocolEventKind.CheckpointStable, at: 200, sequence: 8);
         Assert.Empty(_replica.Spans);
 
         TraceSampling.Ratio = 1;
-        _replica.Happen(ProtocolEventKind.Executed, at: 300, sequence: 15);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 300, sequence: 15);
         // Stable before this replica executed it.
-        _replica.Happen(ProtocolEventKind.CheckpointStable, at: 350, sequence: 24);
-        _replica.Happen(ProtocolEventKind.Executed, at: 400, sequence: 16);
-        _replica.Happen(ProtocolEventKind.CheckpointStable, at: 500, sequence: 16);
+        _replica.ReportEvent(ProtocolEventKind.CheckpointStable, at: 350, sequence: 24);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 400, sequence: 16);
+        _replica.ReportEvent(ProtocolEventKind.CheckpointStable, at: 500, sequence: 16);
 
         Assert.Equal(
             ("checkpoint", 16L, 100),

@@ -60,7 +60,7 @@ internal sealed class ObservedReplica : IDisposable
 
     public static string NewTraceParent(ActivityTraceId trace) => $"00-{trace}-{ActivitySpanId.CreateRandom()}-01";
 
-    public void Happen(
+    public void ReportEvent(
         ProtocolEventKind kind,
         long at,
         long sequence = 0,

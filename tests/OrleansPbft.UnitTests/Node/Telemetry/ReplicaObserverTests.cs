@@ -31,7 +31,7 @@ public sealed class ReplicaObserverTests : IDisposable
     {
         using var deferred = new MetricCollector<long>(_replica.Metrics.Meter, "pbft.requests.deferred");
 
-        _replica.Happen(ProtocolEventKind.Deferred, at: 1, amount: 5);
+        _replica.ReportEvent(ProtocolEventKind.Deferred, at: 1, amount: 5);
 
         Assert.Equal(5, deferred.GetMeasurementSnapshot().EvaluateAsCounter());
     }
@@ -46,10 +46,10 @@ public sealed class ReplicaObserverTests : IDisposable
     public void The_planned_rotation_is_one_quiet_event(bool suspectsFirst)
     {
         if (suspectsFirst)
-            _replica.Happen(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
-        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
+            _replica.ReportEvent(ProtocolEventKind.Suspected, at: 10, amount: (long)SuspicionCause.TermEnded);
+        _replica.ReportEvent(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 40, view: 1, about: 1);
 
         var rotated = Assert.Single(_replica.History.NewestEvents(10));
         Assert.Equal(("Rotated", EventDocument.Info), (rotated.Kind, rotated.Severity));
@@ -60,23 +60,28 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void A_rotation_to_a_dead_replica_is_reported_like_any_failure()
     {
-        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
+        _replica.ReportEvent(ProtocolEventKind.ViewGivenUp, at: 20, amount: (long)SuspicionCause.TermEnded);
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 30, view: 1);
 
-        _replica.Happen(
+        _replica.ReportEvent(
             ProtocolEventKind.Suspected,
             at: 40,
             view: 1,
             about: 1,
             amount: (long)SuspicionCause.NewViewOverdue
         );
-        _replica.Happen(ProtocolEventKind.ViewGivenUp, at: 50, view: 1, amount: (long)SuspicionCause.NewViewOverdue);
-        _replica.Happen(ProtocolEventKind.ViewChangeStarted, at: 60, view: 2);
-        _replica.Happen(ProtocolEventKind.ViewEntered, at: 70, view: 2, about: 2);
+        _replica.ReportEvent(
+            ProtocolEventKind.ViewGivenUp,
+            at: 50,
+            view: 1,
+            amount: (long)SuspicionCause.NewViewOverdue
+        );
+        _replica.ReportEvent(ProtocolEventKind.ViewChangeStarted, at: 60, view: 2);
+        _replica.ReportEvent(ProtocolEventKind.ViewEntered, at: 70, view: 2, about: 2);
 
         Assert.Equal(
             ["Suspected", "ViewGivenUp", "ViewChangeStarted", "ViewEntered"],
-            _replica.History.NewestEvents(10).Select(static one => one.Kind)
+            _replica.History.NewestEvents(10).Select(static entry => entry.Kind)
         );
         Assert.Contains(LogLevel.Warning, _replica.Logged);
     }
@@ -141,12 +146,12 @@ public sealed class ReplicaObserverTests : IDisposable
             ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()),
             at: 100
         );
-        replica.Happen(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
+        replica.ReportEvent(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
 
         replica.Observer.OnExecuted(new(4), new(5), new(200), new(260));
-        replica.Happen(ProtocolEventKind.Prepared, at: 900, sequence: 5);
-        replica.Happen(ProtocolEventKind.Committed, at: 900, sequence: 5);
-        replica.Happen(ProtocolEventKind.Executed, at: 900, sequence: 5);
+        replica.ReportEvent(ProtocolEventKind.Prepared, at: 900, sequence: 5);
+        replica.ReportEvent(ProtocolEventKind.Committed, at: 900, sequence: 5);
+        replica.ReportEvent(ProtocolEventKind.Executed, at: 900, sequence: 5);
 
         Assert.Equal(
             [("pre-prepare", 50), ("prepare", 50), ("commit", 0), ("execute", 60)],
@@ -178,9 +183,9 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void A_restarted_replica_has_no_record_of_what_it_executes_again()
     {
-        _replica.Happen(ProtocolEventKind.Executed, at: 10, sequence: 2);
-        _replica.Happen(ProtocolEventKind.Committed, at: 20, sequence: 3);
-        _replica.Happen(ProtocolEventKind.Executed, at: 30, sequence: 3);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 10, sequence: 2);
+        _replica.ReportEvent(ProtocolEventKind.Committed, at: 20, sequence: 3);
+        _replica.ReportEvent(ProtocolEventKind.Executed, at: 30, sequence: 3);
 
         Assert.Null(_replica.Timelines.CopySlot(2));
         Assert.Equal(30, _replica.Timelines.CopySlot(3)!.ExecutedAt);
@@ -196,10 +201,10 @@ public sealed class ReplicaObserverTests : IDisposable
         var (first, second) = (ActivityTraceId.CreateRandom(), ActivityTraceId.CreateRandom());
         _replica.Propose(new(new(0), new(5), Batch, new(0)), ObservedReplica.NewTraceParent(first), at: 100);
         _replica.Propose(new(new(0), new(5), Batch, new(0)), ObservedReplica.NewTraceParent(second), at: 110); // a copy
-        _replica.Happen(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
-        _replica.Happen(ProtocolEventKind.PrePrepared, at: 400, sequence: 5, view: 1); // chosen by the NEW-VIEW
+        _replica.ReportEvent(ProtocolEventKind.PrePrepared, at: 150, sequence: 5);
+        _replica.ReportEvent(ProtocolEventKind.PrePrepared, at: 400, sequence: 5, view: 1); // chosen by the NEW-VIEW
         _replica.Propose(new(new(2), new(5), Batch, new(2)), ObservedReplica.NewTraceParent(second), at: 500);
-        _replica.Happen(ProtocolEventKind.PrePrepared, at: 600, sequence: 5, view: 2);
+        _replica.ReportEvent(ProtocolEventKind.PrePrepared, at: 600, sequence: 5, view: 2);
         var links = new List<ActivityLink>();
         _replica.Timelines.AddLinksTo(links, maxLinks: 10);
 

@@ -24,7 +24,10 @@ public sealed class SlotDiagramTests
         var early = Draw(slots, sentAt + DiagramScope.GraceUs);
         var late = Draw(slots, sentAt + DiagramScope.GraceUs + 1);
 
-        Assert.Equal((null, null), Arrow(early, "prepare", 1, 2) is var one ? (one.Mark, one.ArrivedUs) : default);
+        Assert.Equal(
+            (null, null),
+            Arrow(early, "prepare", 1, 2) is var arrow ? (arrow.Mark, arrow.ArrivedUs) : default
+        );
         Assert.Equal(
             (TraceMessageDocument.Missing, null),
             Arrow(late, "prepare", 1, 2) is var other ? (other.Mark, other.ArrivedUs) : default
@@ -103,8 +106,8 @@ public sealed class SlotDiagramTests
         Assert.Equal(
             [2],
             trace
-                .Messages.Where(static one => one is { Kind: "reply", Mark: TraceMessageDocument.Lying })
-                .Select(static one => one.From)
+                .Messages.Where(static message => message is { Kind: "reply", Mark: TraceMessageDocument.Lying })
+                .Select(static message => message.From)
         );
     }
 
@@ -127,22 +130,25 @@ public sealed class SlotDiagramTests
         var trace = SlotDiagram.Draw(Everybody(Now), N, slots, static (_, _) => default, _ => views).ToDocument([]);
 
         Assert.Equal((1L, 1), (trace.View, trace.Primary));
-        Assert.DoesNotContain(trace.Messages, static one => one.Kind == "pre-prepare");
+        Assert.DoesNotContain(trace.Messages, static message => message.Kind == "pre-prepare");
         Assert.Equal(
             [0, 2, 3],
             trace
-                .Messages.Where(static one => one is { Kind: "new-view", From: 1, Mark: null })
-                .Select(static one => one.To)
+                .Messages.Where(static message => message is { Kind: "new-view", From: 1, Mark: null })
+                .Select(static message => message.To)
                 .Order()
         );
         Assert.Equal(
             [0, 2, 3],
-            trace.Messages.Where(static one => one is { Kind: "prepare", To: 1 }).Select(static one => one.From).Order()
+            trace
+                .Messages.Where(static message => message is { Kind: "prepare", To: 1 })
+                .Select(static message => message.From)
+                .Order()
         );
     }
 
     [Fact]
-    public void A_forwarded_request_is_drawn_from_the_backup_that_passed_it_on()
+    public void A_forwarded_request_is_drawn_from_the_backup_that_forwarded_it()
     {
         var slots = Agreed();
         var id = slots[0].First.Id;
@@ -164,7 +170,7 @@ public sealed class SlotDiagramTests
 
         Assert.Equal(
             (0L, 2),
-            Assert.Single(trace.Messages, static one => one.Kind == "request") is var request
+            Assert.Single(trace.Messages, static message => message.Kind == "request") is var request
                 ? (request.ArrivedUs!.Value, request.To)
                 : default
         );
@@ -187,8 +193,10 @@ public sealed class SlotDiagramTests
 
         var trace = Draw(slots);
 
-        Assert.DoesNotContain(trace.Messages, static one =>
-            one.Mark == TraceMessageDocument.Missing && one.Kind != "reply" && (one.From == 3 || one.To == 3)
+        Assert.DoesNotContain(trace.Messages, static message =>
+            message.Mark == TraceMessageDocument.Missing
+            && message.Kind != "reply"
+            && (message.From == 3 || message.To == 3)
         );
     }
 
@@ -275,5 +283,5 @@ public sealed class SlotDiagramTests
         SlotDiagram.Draw(Everybody(now), N, slots, static (_, id) => new() { Id = id }, static _ => []).ToDocument([]);
 
     private static TraceMessageDocument Arrow(TraceDocument trace, string kind, int from, int to) =>
-        Assert.Single(trace.Messages, one => one.Kind == kind && one.From == from && one.To == to);
+        Assert.Single(trace.Messages, message => message.Kind == kind && message.From == from && message.To == to);
 }

@@ -62,7 +62,7 @@ public sealed class TimelineTests
     }
 
     [Fact]
-    public void The_first_message_of_a_view_is_kept_and_a_different_one_contradicts_it()
+    public void The_first_message_of_a_view_is_kept_and_a_different_message_contradicts_it()
     {
         var message = default(ReceivedMessage);
         message.OnArrived(10, view: 1, content: 7, from: 2);
@@ -78,7 +78,7 @@ public sealed class TimelineTests
     }
 
     [Fact]
-    public void Requests_are_remembered_until_newer_ones_need_their_room()
+    public void Requests_are_remembered_until_newer_requests_evict_them()
     {
         var table = new RequestArrivals(4);
         for (var number = 1; number <= 1000; number++)
@@ -118,23 +118,23 @@ public sealed class TimelineTests
     [Fact]
     public void The_log_of_events_keeps_the_newest_and_numbers_all()
     {
-        var log = new EventLog(4);
+        var log = new RecentEvents(4);
         for (var i = 0; i < 10; i++)
             log.Add(new(0, i, 0, EventKind.Suspected, 0, 0, 0, 0));
 
-        Assert.Equal([7, 8, 9, 10], log.After(0, 100).Select(static one => one.Id));
-        Assert.Equal([9, 10], log.After(8, 100).Select(static one => one.Id));
-        Assert.Equal([9], log.After(8, 1).Select(static one => one.Id));
-        Assert.Equal([9, 10], log.Newest(2).Select(static one => one.Id));
+        Assert.Equal([7, 8, 9, 10], log.After(0, 100).Select(static entry => entry.Id));
+        Assert.Equal([9, 10], log.After(8, 100).Select(static entry => entry.Id));
+        Assert.Equal([9], log.After(8, 1).Select(static entry => entry.Id));
+        Assert.Equal([9, 10], log.Newest(2).Select(static entry => entry.Id));
         Assert.Empty(log.After(10, 100));
         Assert.Empty(log.After(99, 100));
-        Assert.Empty(new EventLog(4).Newest(3));
+        Assert.Empty(new RecentEvents(4).Newest(3));
     }
 
     [Fact]
     public void Frequent_events_are_logged_once_a_second_with_their_count()
     {
-        var log = new EventLog(100);
+        var log = new RecentEvents(100);
         var events = new ReplicaEvents(new(2), log);
         for (var at = 1; at <= 2_500_000; at += 1000)
             events.Add(EventKind.RefusedBusy, new(at), view: 0);
@@ -144,13 +144,13 @@ public sealed class TimelineTests
         var told = log.Newest(100);
         Assert.Equal(
             [0, 999, 999],
-            told.Where(static one => one.Kind == EventKind.RefusedBusy).Select(static one => one.Suppressed)
+            told.Where(static entry => entry.Kind == EventKind.RefusedBusy).Select(static entry => entry.Suppressed)
         );
         Assert.Equal(
             [2_500_001, 2_500_002],
-            told.Where(static one => one.Kind == EventKind.Suspected).Select(static one => one.At)
+            told.Where(static entry => entry.Kind == EventKind.Suspected).Select(static entry => entry.At)
         );
-        Assert.All(told, static one => Assert.Equal(2, one.Replica));
+        Assert.All(told, static entry => Assert.Equal(2, entry.Replica));
     }
 
     [Theory]

@@ -16,7 +16,7 @@ public sealed class BackupFileTests : IDisposable
     public void Dispose() => File.Delete(_path);
 
     [Fact]
-    public void A_backup_reads_as_it_was_written()
+    public void A_backup_round_trips()
     {
         File.WriteAllBytes(_path, Encode(Founded.After(1), State));
 
@@ -57,7 +57,7 @@ public sealed class BackupFileTests : IDisposable
     }
 
     [Fact]
-    public void A_recovered_state_is_read_only_by_who_expects_an_unsigned_one()
+    public void A_recovered_state_opens_only_when_an_uncertified_state_is_expected()
     {
         BackupFile.Save(_path, ClusterFile.Of(Founded.Founding), State);
 
@@ -81,7 +81,7 @@ public sealed class BackupFileTests : IDisposable
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void No_flipped_bit_gives_another_state()
+    public void No_flipped_bit_yields_a_different_state()
     {
         var bytes = Encode(Found(["a"]), State);
 

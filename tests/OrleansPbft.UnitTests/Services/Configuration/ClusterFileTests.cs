@@ -22,7 +22,7 @@ public sealed class ClusterFileTests : IDisposable
     public void Dispose() => _folder.Delete(recursive: true);
 
     [Fact]
-    public void A_file_reads_as_it_was_written()
+    public void A_cluster_file_round_trips()
     {
         var file = Founded.Then(Replace).Then(Wider);
         file.Save(_path);
@@ -45,7 +45,10 @@ public sealed class ClusterFileTests : IDisposable
 
         var read = ClusterFile.ParseVerified(file.ToJson());
 
-        Assert.Equal(file.Configurations.Select(one => one.Digest), read.Configurations.Select(one => one.Digest));
+        Assert.Equal(
+            file.Configurations.Select(epoch => epoch.Digest),
+            read.Configurations.Select(epoch => epoch.Digest)
+        );
         Assert.Equal((file.Start, file.ToJson()), (read.Start, read.ToJson()));
         if (more > 0)
             AssertRefused("", () => ClusterFile.ParseVerified(file.ToJson().Replace("e.example", "f.example")));
@@ -55,7 +58,7 @@ public sealed class ClusterFileTests : IDisposable
     /// The test plants a false signature in the first epoch, to detect whether that epoch is verified again.
     /// </summary>
     [Fact]
-    public void A_long_history_in_an_own_folder_is_verified_once_for_each_content()
+    public void A_long_history_in_a_private_folder_is_verified_once_for_each_content()
     {
         var file = Founded.After(ClusterFile.PageSize + 1);
         var forged = WithFalseFirstEpoch(file);
@@ -85,7 +88,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
-    public void Of_a_copy_only_the_new_epochs_are_verified_and_taken()
+    public void Only_the_new_epochs_of_a_copy_are_verified_and_adopted()
     {
         var file = Founded.After(3);
         File.WriteAllText(_path, WithFalseFirstEpoch(file));
@@ -112,7 +115,7 @@ public sealed class ClusterFileTests : IDisposable
             Found(addresses: [.. Enumerable.Range(1, 4).Select(static port => new ReplicaAddress("host", port))]),
         ];
 
-        Assert.Distinct(files.Select(static one => one.Id));
+        Assert.Distinct(files.Select(static file => file.Id));
         Assert.Equal(Founded.Id, Found(isListed: true).Id);
     }
 
@@ -202,7 +205,7 @@ public sealed class ClusterFileTests : IDisposable
     [InlineData("previous", "padding")]
     [InlineData("cluster", "padding")]
     [InlineData("service", "KeyValueStore")]
-    public void Nothing_can_be_added_to_a_true_certificate(string name, string? value)
+    public void Nothing_can_be_added_to_a_valid_certificate(string name, string? value)
     {
         var padded = Founded.End(Wider) with { Changes = Changes(("option:LogWindow", "512"), (name, value)) };
 
@@ -210,7 +213,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
-    public void A_page_counts_up_to_its_first_false_certificate()
+    public void A_page_is_accepted_up_to_its_first_false_certificate()
     {
         var page = EpochCertificate.DecodePage(EpochCertificate.EncodePage(Founded.After(3).PageFrom(0)));
 
@@ -224,7 +227,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
-    public void Of_two_files_of_one_history_the_longer_counts()
+    public void The_longer_of_two_files_with_the_same_history_is_chosen()
     {
         var (one, two, fork) = (Founded.After(1), Founded.After(2), Founded.Then(Wider));
 
@@ -236,7 +239,7 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Fact]
-    public void A_saved_file_is_replaced_only_by_a_later_one_of_its_history()
+    public void A_saved_file_is_replaced_only_by_a_later_file_with_the_same_history()
     {
         Founded.After(1).Save(_path);
 
@@ -265,7 +268,7 @@ public sealed class ClusterFileTests : IDisposable
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void No_flipped_bit_gives_another_history()
+    public void No_flipped_bit_yields_a_different_history()
     {
         var json = Found(["a"]).Then(Wider).ToJson();
 
@@ -320,7 +323,9 @@ public sealed class ClusterFileTests : IDisposable
 
         File.WriteAllText(_path, file.ToJson());
         Assert.Equal(Founded.Current.Find("a"), MemberFile.Load(_path).ToMember());
-        foreach (var json in edited.Select(static one => one.ToJson()).Concat(["", "null", "{}", Founded.ToJson()]))
+        foreach (
+            var json in edited.Select(static member => member.ToJson()).Concat(["", "null", "{}", Founded.ToJson()])
+        )
         {
             File.WriteAllText(_path, json);
             AssertRefused($"{_path} is not a member's file", () => MemberFile.Load(_path));

@@ -43,7 +43,7 @@ public sealed class ConfigurationRulesTests
     /// whether the change is valid.
     /// </summary>
     [Fact]
-    public void The_format_version_is_raised_alone_and_a_client_accepts_the_settings_of_a_newer_one()
+    public void The_format_version_changes_alone_and_a_client_accepts_the_settings_of_a_newer_format()
     {
         AssertRefused("changes nothing else", Current, Changes(("option:FormatVersion", "2"), ("group", "1")));
 
@@ -90,13 +90,16 @@ public sealed class ConfigurationRulesTests
     [InlineData("abcd", "abcdefg", "Only 4 members would stay as they are, and 5 must")]
     [InlineData("abcdefg", "abcd", "Only 4 members would stay as they are, and 5 must")]
     [InlineData("abcd", "a", "Only 1 members would stay as they are, and 3 must")]
-    public void Those_who_stay_must_have_the_state_and_be_a_quorum(string before, string after, string? reason)
+    public void Unchanged_members_must_have_the_state_and_form_a_quorum(string before, string after, string? reason)
     {
         var current = Found(NamesIn(before)).Current;
         var changes = current.ToMembers(NamesIn(after));
 
         if (reason is null)
-            Assert.Equal(NamesIn(after), ConfigurationRules.Check(current, changes).Members.Select(one => one.Name));
+            Assert.Equal(
+                NamesIn(after),
+                ConfigurationRules.Check(current, changes).Members.Select(member => member.Name)
+            );
         else
             AssertRefused(reason, current, changes);
 
@@ -104,7 +107,7 @@ public sealed class ConfigurationRulesTests
     }
 
     [Fact]
-    public void A_member_that_moves_or_gets_a_voting_key_does_not_stay() =>
+    public void A_member_with_a_new_address_or_voting_key_does_not_count_as_unchanged() =>
         AssertRefused(
             "Only 2 members would stay",
             Current,
@@ -116,7 +119,7 @@ public sealed class ConfigurationRulesTests
     /// type.
     /// </summary>
     [Fact]
-    public void No_value_of_any_setting_causes_another_exception()
+    public void Any_setting_value_is_accepted_or_refused_as_invalid_data()
     {
         string?[] values = [null, "", "0", "1", "-1", "2147483647", "9007199254740991", ",", "[:1", new('0', 128)];
         string[] more = ["client:", "roleAuthority", "recovered:from"];

@@ -49,7 +49,7 @@ public sealed class ConfigurationServiceTests
     }
 
     [Fact]
-    public void A_signature_counts_only_for_what_it_was_made_for()
+    public void A_signature_is_valid_only_for_its_own_purpose()
     {
         var foreign = new ConfigurationUnderTest(Found());
         var propose = _test.Proposal("a", Wider);
@@ -118,7 +118,7 @@ public sealed class ConfigurationServiceTests
     }
 
     [Fact]
-    public void A_change_waits_for_a_quorum_of_ready_silos_that_stay()
+    public void A_change_waits_for_a_quorum_of_ready_silos_among_the_remaining_members()
     {
         var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "e"));
 
@@ -127,7 +127,7 @@ public sealed class ConfigurationServiceTests
         Assert.Equal("1 more ready silo, of c", _test.Needs);
         _test.Answer(proposal, ready: "c");
 
-        Assert.Equal(["a", "b", "c", "e"], _test.Current.Members.Select(static one => one.Name));
+        Assert.Equal(["a", "b", "c", "e"], _test.Current.Members.Select(static member => member.Name));
     }
 
     /// <summary>
@@ -161,7 +161,7 @@ public sealed class ConfigurationServiceTests
     /// epoch would start with three of five members, which is no quorum.
     /// </summary>
     [Fact]
-    public void A_silo_that_is_ready_late_has_all_answer_again()
+    public void A_late_ready_confirmation_starts_a_new_round_for_all_silos()
     {
         var proposal = _test.Open("a", _test.Current.ToMembers("a", "b", "c", "d", "e"));
         _test.Answer(proposal, approving: "bc");
@@ -173,7 +173,7 @@ public sealed class ConfigurationServiceTests
 
         Assert.Equal("1 more ready silo, of d", _test.Needs);
         _test.AssertRefused("not signed for this round", old);
-        _test.Now = _test.Now.Plus(Proposal.RoundLength);
+        _test.Now = _test.Now.Plus(ConfigurationProposal.RoundLength);
         _test.Answer(proposal, ready: "d");
         Assert.Equal(1, _test.Current.Epoch);
     }
@@ -219,7 +219,7 @@ public sealed class ConfigurationServiceTests
     }
 
     [Fact]
-    public void A_removed_member_has_no_say_and_its_keys_never_come_back()
+    public void A_removed_member_cannot_act_and_its_keys_cannot_be_reused()
     {
         var renewal = _test.Renewal("d", "d/2");
         _test.Pass(_test.Current.ToMembers("a", "b", "c", "e"));

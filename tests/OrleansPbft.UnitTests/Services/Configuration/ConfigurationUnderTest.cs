@@ -87,8 +87,8 @@ internal sealed class ConfigurationUnderTest
         Dictionary<string, byte[]> proofs = [];
         foreach (var (name, value) in changes.Values)
         {
-            if (name.Split(':') is ["member", var holder, _] && PublicKey.TryParse(value, out var one))
-                proofs[one.Fingerprint] = SigningInput.Possession(holder).Sign(PairOf(one));
+            if (name.Split(':') is ["member", var holder, _] && PublicKey.TryParse(value, out var publicKey))
+                proofs[publicKey.Fingerprint] = SigningInput.Possession(holder).Sign(PairOf(publicKey));
         }
 
         return Propose.Of(Current, Service.RecordOf(member), changes, proofs, Key(key ?? $"{member}/admin")) with
@@ -97,21 +97,26 @@ internal sealed class ConfigurationUnderTest
         };
     }
 
-    public Proposal Open(string member, ConfigurationChanges changes) => Send(Proposal(member, changes)).Open!;
+    public ConfigurationProposal Open(string member, ConfigurationChanges changes) =>
+        Send(Proposal(member, changes)).Open!;
 
-    public Respond Response(string member, Proposal proposal, ProposalResponse response, string? key = null) =>
-        Respond.Of(Current, member, proposal, response, Key(key ?? $"{member}/admin"));
+    public Respond Response(
+        string member,
+        ConfigurationProposal proposal,
+        ProposalResponse response,
+        string? key = null
+    ) => Respond.Of(Current, member, proposal, response, Key(key ?? $"{member}/admin"));
 
     /// <summary>Says that a silo is ready in the proposal's current round, with the identity key that it is to have.</summary>
-    public Respond Readiness(string member, Proposal proposal, string? key = null)
+    public Respond Readiness(string member, ConfigurationProposal proposal, string? key = null)
     {
-        var open = Service.Proposals.Single(one => one.Id == proposal.Id);
+        var open = Service.Proposals.Single(candidate => candidate.Id == proposal.Id);
         var identity = (Current.Next(open.Changes).Find(member) ?? Current.Find(member)!).IdentityKey;
         return Respond.Of(Current, member, open, ProposalResponse.Ready, key is null ? PairOf(identity) : Key(key));
     }
 
     /// <summary>Lets members respond, each named by one letter.</summary>
-    public void Answer(Proposal proposal, string approving = "", string ready = "")
+    public void Answer(ConfigurationProposal proposal, string approving = "", string ready = "")
     {
         foreach (var member in approving)
             Send(Response($"{member}", proposal, ProposalResponse.Approve));

@@ -42,7 +42,7 @@ public sealed class FrozenCommandsTests
     /// <summary>Yields each command, followed by its outcome in indented lines.</summary>
     private static IEnumerable<string> Execute(ClusterConfiguration current, IEnumerable<string> commands)
     {
-        var clients = new ClientRegister(current.Clients.Select(static one => (one.Key.ClientId, one.Name)));
+        var clients = new ClientRegister(current.Clients.Select(static client => (client.Key.ClientId, client.Name)));
         var service = new ConfigurationService(current, clients);
         foreach (var command in commands)
         {
@@ -96,7 +96,10 @@ public sealed class FrozenCommandsTests
             new RemoveClient($"{Key("a/client").PublicKey.ClientId}"),
             new ListClients(""),
         ];
-        List<string> commands = [.. ofClients.Select(static one => ForClients + Encoding.UTF8.GetString(one.Encode()))];
+        List<string> commands =
+        [
+            .. ofClients.Select(static clientCommand => ForClients + Encoding.UTF8.GetString(clientCommand.Encode())),
+        ];
         foreach (var member in Founders[..3])
             SendTwice(
                 DeclareProgram.Of(cluster.Current, cluster.Service.RecordOf(member), program, Key($"{member}/identity"))

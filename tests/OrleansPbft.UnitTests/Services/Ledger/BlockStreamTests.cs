@@ -10,7 +10,7 @@ public sealed class BlockStreamTests
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
-    public void It_behaves_like_a_list_of_bytes_and_its_table_has_exactly_the_retained_ones(int seed)
+    public void The_stream_behaves_like_a_list_of_bytes_and_its_table_holds_only_retained_bytes(int seed)
     {
         var (random, table, model) = (new Random(seed), new StateTable(), new List<byte>());
         var stream = new BlockStream(table, id: 7, Block, start: 0, length: 0);
@@ -56,7 +56,7 @@ public sealed class BlockStreamTests
     [Theory]
     [InlineData(Block - 1, 1)]
     [InlineData(2 * Block, 2)]
-    public void It_reads_neither_dropped_bytes_nor_those_behind_its_end(int offset, int length)
+    public void The_stream_reads_neither_dropped_bytes_nor_bytes_past_its_end(int offset, int length)
     {
         var stream = new BlockStream(new(), id: 0, Block, start: 0, length: 0);
         stream.Append(new byte[(2 * Block) + 1]);

@@ -12,7 +12,7 @@ public sealed class HostileCallerTests
     private readonly LedgerStore _store = LedgerStore.Open(new())!;
 
     [Fact]
-    public void Reading_the_newest_body_is_work_each_time()
+    public void Every_read_of_the_newest_body_counts_as_work()
     {
         _store.Append(Context, new byte[10_000]);
         _store.BeginRequest();
@@ -24,7 +24,7 @@ public sealed class HostileCallerTests
     }
 
     [Fact]
-    public void A_name_with_the_checksum_of_another_does_not_find_its_entries_when_their_bodies_are_dropped()
+    public void A_name_with_a_colliding_checksum_does_not_find_entries_whose_bodies_were_dropped()
     {
         _store.Append(Context, new byte[100_000]);
         _store.AppendChange("Vault/alice"u8);

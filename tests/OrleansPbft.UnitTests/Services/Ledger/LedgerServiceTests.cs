@@ -12,7 +12,7 @@ public sealed class LedgerServiceTests
     private const int Tile = MerkleLog.TileWidth;
 
     [Fact]
-    public void Its_tiles_and_entry_bundles_are_those_of_the_specification()
+    public void Tiles_and_entry_bundles_match_the_specification()
     {
         var ledger = new LedgerUnderTest().Fill(Tile + 3);
         var leaves = ledger.Model.Leaves;
@@ -25,7 +25,7 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public void Large_calls_that_are_refused_or_need_no_right_push_nothing_out()
+    public void Large_refused_or_unprivileged_calls_evict_no_entries()
     {
         var ledger = new LedgerUnderTest(Options with { LedgerMiB = 1 }).Fill(3);
         var padding = Make.Bytes(new string(' ', 250_000));
@@ -49,7 +49,7 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public void What_is_longer_than_a_result_comes_in_parts()
+    public void Data_longer_than_a_result_is_returned_in_parts()
     {
         var ledger = new LedgerUnderTest(Options with { MaxResultBytes = 8192 });
         ledger.Submit(LongCall(200_000));
@@ -135,18 +135,18 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public void A_body_is_shown_to_its_caller_and_to_whom_its_service_allows_and_a_leaf_to_all()
+    public void A_body_is_shown_to_its_caller_and_permitted_readers_and_a_leaf_to_everybody()
     {
         var ledger = new LedgerUnderTest();
         ledger.Submit(
             Put("public"),
-            ForDiary("private"),
+            ForPrivateLog("private"),
             ForLedger(new ReadLedgerRange()),
             "for no service"u8.ToArray()
         );
 
         Assert.Equal([0, 1, 2, 3], ShownTo(Alice));
-        Assert.Equal([0, 1], ShownTo(Diary.Friend));
+        Assert.Equal([0, 1], ShownTo(PrivateLog.PermittedReader));
         Assert.Equal([0], ShownTo(Stranger));
         Assert.Equal([0], ShownTo(Authority));
         var withheld = EntryPart.Read(AssertDone(ledger.Submit(Stranger, ForLedger(new ReadEntry(1, Offset: 5)))[0]));
@@ -172,7 +172,7 @@ public sealed class LedgerServiceTests
     public void The_operator_reads_a_private_call()
     {
         var ledger = new LedgerUnderTest();
-        ledger.Submit(ForDiary("private"));
+        ledger.Submit(ForPrivateLog("private"));
 
         Assert.Equal(
             ledger.Model.Bodies[0],
@@ -214,7 +214,7 @@ public sealed class LedgerServiceTests
     }
 
     [Fact]
-    public void Names_with_the_same_checksum_are_told_apart()
+    public void Names_with_the_same_checksum_are_distinguished()
     {
         var (names, ledger) = (new Dictionary<uint, string>(), new LedgerUnderTest());
         var random = new Random(1);
@@ -231,7 +231,7 @@ public sealed class LedgerServiceTests
         Assert.Equal([1, 0], ledger.ReadHistory(twin)); // now there is only the checksum
 
         static uint ChecksumOf(string name) =>
-            Make.Bytes(name).Aggregate(0u, static (sum, one) => System.Numerics.BitOperations.Crc32C(sum, one));
+            Make.Bytes(name).Aggregate(0u, static (sum, value) => System.Numerics.BitOperations.Crc32C(sum, value));
     }
 
     [Theory]
@@ -271,19 +271,22 @@ public sealed class LedgerServiceTests
             Enumerable.Range(0, 50).Reverse(),
             pages.SelectMany(static page => page.Indexes).Select(static index => (int)index)
         );
-        Assert.Equal([ExecutionStatus.Done, ExecutionStatus.NotExecuted], results.Select(static one => one.Status));
+        Assert.Equal(
+            [ExecutionStatus.Done, ExecutionStatus.NotExecuted],
+            results.Select(static result => result.Status)
+        );
         Assert.InRange(work, 1 << 20, (1 << 20) + (2 * Options.MaxResultBytes));
     }
 
     [Fact]
-    public void One_read_gets_only_so_many_signatures_and_pays_for_each()
+    public void A_read_gets_a_limited_number_of_signatures_and_is_charged_for_each()
     {
         var ledger = new LedgerUnderTest().Fill(1);
         ledger.Service.Signer = (new(42), TestMembers.Key("a/voting"));
 
         var results = Decode(ledger.Query(Alice, Enumerable.Repeat(new SignCheckpoint(0), 1000), out var work));
 
-        Assert.Equal(63, results.Count(static one => one.Status == ExecutionStatus.Done));
+        Assert.Equal(63, results.Count(static result => result.Status == ExecutionStatus.Done));
         Assert.True(work >= 1 << 20);
     }
 

@@ -39,8 +39,8 @@ public sealed class LedgerStateTests
                     ),
             ];
             var replies = steady.Execute(batch);
-            var results = replies.SelectMany(static one => Decode(one));
-            foreach (var (operation, result) in batch.SelectMany(static one => one.Operations).Zip(results))
+            var results = replies.SelectMany(static reply => Decode(reply));
+            foreach (var (operation, result) in batch.SelectMany(static request => request.Operations).Zip(results))
                 Note(operation, result);
 
             restored = random.Next(3) == 0 ? restored.Restart(cacheBytes: 64 << 10) : restored;
@@ -52,8 +52,8 @@ public sealed class LedgerStateTests
             var (key, now) = ($"{random.Next(5)}", restored.Store);
             Assert.Equal(
                 changes
-                    .Where(one => one.Key == key && one.Index >= first)
-                    .Select(static one => one.Index)
+                    .Where(change => change.Key == key && change.Index >= first)
+                    .Select(static change => change.Index)
                     .Where(index => now.ReadBody(index).Length > 0)
                     .Reverse(),
                 restored.ReadHistory(key).Where(index => !erased.Contains(index))
@@ -71,7 +71,7 @@ public sealed class LedgerStateTests
             Assert.Equal(hasBodies && !erased.Contains(index) ? model.Bodies[index] : [], body);
         }
 
-        Assert.True(store.First > 0 && hasBodies && erased.Any(one => one >= store.First));
+        Assert.True(store.First > 0 && hasBodies && erased.Any(position => position >= store.First));
         Assert.Superset(
             new HashSet<ExecutionStatus>
             {
@@ -99,7 +99,7 @@ public sealed class LedgerStateTests
     }
 
     [Fact]
-    public void A_repeated_request_gets_its_index_again_and_neither_it_nor_a_read_makes_an_entry()
+    public void A_repeated_request_gets_its_index_again_and_neither_repeats_nor_reads_add_entries()
     {
         var ledger = new LedgerUnderTest().Fill(3);
         var request = ledger.NextRequest(Alice, Put("a"), Put("b"));
@@ -115,8 +115,8 @@ public sealed class LedgerStateTests
     {
         var ledger = new LedgerUnderTest();
 
-        ledger.Submit(ForDiary("same"), ForDiary("same"));
-        ledger.Submit(ForDiary("same"));
+        ledger.Submit(ForPrivateLog("same"), ForPrivateLog("same"));
+        ledger.Submit(ForPrivateLog("same"));
 
         Assert.Distinct(Enumerable.Range(0, 3).Select(i => ledger.ReadEntry(i).Leaf.Body));
     }
@@ -165,22 +165,22 @@ public sealed class LedgerStateTests
     public void An_ordered_read_of_a_body_leaves_no_copy_in_the_ledger()
     {
         var ledger = new LedgerUnderTest();
-        ledger.Submit(ForDiary("secret"));
+        ledger.Submit(ForPrivateLog("secret"));
         Assert.True(AssertDone(ledger.Submit(ForLedger(new ReadEntry(0, 0)))[0]).Span.EndsWith("secret"u8));
 
         AssertDone(ledger.Erase(0));
 
-        Assert.DoesNotContain(ledger.Service.State.Rows, static one => one.Value.Span.IndexOf("secret"u8) >= 0);
+        Assert.DoesNotContain(ledger.Service.State.Rows, static row => row.Value.Span.IndexOf("secret"u8) >= 0);
     }
 
     /// <summary>
     /// The oldest retained block of bodies can begin with the bodies of entries that are no longer retained.
     /// </summary>
     [Fact]
-    public void Erasing_an_entry_that_is_no_longer_retained_removes_what_is_left_of_it()
+    public void Erasing_an_entry_that_is_no_longer_retained_removes_its_remaining_bytes()
     {
         var ledger = new LedgerUnderTest(Small).Fill(Tile - 1);
-        ledger.Submit(ForDiary("secret"));
+        ledger.Submit(ForPrivateLog("secret"));
         while (ledger.Service.Range.First == 0)
             ledger.Submit(Put("key", ledger.Service.Size < MiB - 100_000 ? 50_000 : 2000));
         Assert.True(Has(ledger, "secret"));
@@ -237,7 +237,7 @@ public sealed class LedgerStateTests
     }
 
     [Fact]
-    public void A_lower_retention_is_reached_by_a_MiB_with_each_batch_alike_at_a_replica_that_restarts()
+    public void A_lower_retention_prunes_one_MiB_per_batch_equally_at_a_restarting_replica()
     {
         var steady = new LedgerUnderTest().Fill(900, valueBytes: 5000).Restart(Options with { LedgerMiB = 1 });
         var (restarting, batches) = (steady, 0);
@@ -318,7 +318,7 @@ public sealed class LedgerStateTests
         {
             var replica = new LedgerUnderTest();
             Assert.True(replica.State.Restore(snapshot));
-            replica.Storage.Rot(table, row.KeySpan);
+            replica.Storage.MakeUnreadable(table, row.KeySpan);
             return replica;
         }
     }
@@ -371,7 +371,7 @@ public sealed class LedgerStateTests
             < 30 => ForLedger(new ReadHistory(key, recent, Limit: 10)),
             < 33 => ForLedger(new ReadTiles(Level: null, recent * LedgerLeaf.BundledBytes, Length: 10_000)),
             < 40 => ForStore(KeyValueOperation.Get(key)),
-            < 60 => ForDiary($"{key} {key}"),
+            < 60 => ForPrivateLog($"{key} {key}"),
             _ => Put(key, random.Next(100)),
         };
     }

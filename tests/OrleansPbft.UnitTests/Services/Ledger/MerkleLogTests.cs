@@ -6,7 +6,7 @@ public sealed class MerkleLogTests
     private const int Tile = MerkleLog.TileWidth;
 
     [Fact]
-    public void It_has_the_root_of_the_test_vector_of_Certificate_Transparency()
+    public void The_root_matches_the_test_vector_of_Certificate_Transparency()
     {
         string[] hex =
         [

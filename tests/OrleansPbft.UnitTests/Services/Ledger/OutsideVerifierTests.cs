@@ -40,7 +40,7 @@ public sealed partial class OutsideVerifierTests : IDisposable
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task The_packages_note_and_tlog_of_Go_accept_receipts_and_refuse_changed_ones()
+    public async Task The_Go_packages_note_and_tlog_accept_receipts_and_refuse_changed_receipts()
     {
         Requires.Program("go", package: "golang-go");
         if (!Directory.Exists($"{GoPath}/src/golang.org/x/mod/sumdb"))
@@ -70,26 +70,30 @@ public sealed partial class OutsideVerifierTests : IDisposable
     {
         await using var cluster = new ReceiptCluster(Replaced);
         var ledger = cluster.Ledger.Fill(600);
-        var (one, other) = (await cluster.GetReceiptAsync(5), ledger.ReceiptOf(Replaced, 6));
+        var (genuine, other) = (await cluster.GetReceiptAsync(5), ledger.ReceiptOf(Replaced, 6));
         var keys = Replaced.Current.Membership.Replicas.Select(static key =>
             LedgerCheckpoint.FormatVerifierKey(Replaced.Id, key)
         );
         await WriteAsync("keys", string.Join('\n', keys) + '\n');
 
-        await ExpectAsync(0, "key 5", one);
-        await ExpectAsync(0, "without its call", one.WithBody(default));
+        await ExpectAsync(0, "key 5", genuine);
+        await ExpectAsync(0, "without its call", genuine.WithBody(default));
         foreach (var (index, size) in proofs)
             await ExpectAsync(0, $"entry {index} of {size} ", ledger.ReceiptOf(Replaced, index, size));
 
-        await ExpectAsync(1, "call or result", one.WithBody(other.Body));
+        await ExpectAsync(1, "call or result", genuine.WithBody(other.Body));
         await ExpectAsync(
             1,
             "not in the log",
-            new(5, one.Leaf with { Client = Stranger }, one.Body, one.Path, one.Checkpoint)
+            new(5, genuine.Leaf with { Client = Stranger }, genuine.Body, genuine.Path, genuine.Checkpoint)
         );
-        await ExpectAsync(1, "not in the log", new(3, one.Leaf, one.Body, one.Path, one.Checkpoint));
-        await ExpectAsync(1, "not in the log", new(5, one.Leaf, one.Body, [.. one.Path, one.Path[0]], one.Checkpoint));
-        var resigned = other.Checkpoint.Note with { Signatures = one.Checkpoint.Note.Signatures };
+        await ExpectAsync(1, "not in the log", new(3, genuine.Leaf, genuine.Body, genuine.Path, genuine.Checkpoint));
+        await ExpectAsync(
+            1,
+            "not in the log",
+            new(5, genuine.Leaf, genuine.Body, [.. genuine.Path, genuine.Path[0]], genuine.Checkpoint)
+        );
+        var resigned = other.Checkpoint.Note with { Signatures = genuine.Checkpoint.Note.Signatures };
         await ExpectAsync(1, "signature", new(6, other.Leaf, other.Body, other.Path, new(resigned, [])));
         await ExpectAsync(1, "only 2 ", ledger.ReceiptOf(Replaced, 5, signers: [0, 1, 1]));
         await ExpectAsync(1, "only 2 ", ledger.ReceiptOf(Founded, 5, signers: [1, 2, 3])); // d was removed

@@ -38,7 +38,10 @@ public sealed class ReceiptCollectorTests
     [InlineData("abcd", 2)]
     [InlineData("abcde", 3)]
     [InlineData("abcdef", 3)]
-    public async Task Fewer_are_not_enough_however_often_they_answer(string members, int answering)
+    public async Task Fewer_replicas_than_a_quorum_are_not_enough_however_often_they_answer(
+        string members,
+        int answering
+    )
     {
         await using var cluster = new ReceiptCluster(Found(members), _time);
         cluster.Behaviour = question => (question with { Replica = question.Replica % answering }).Answer();
@@ -56,7 +59,7 @@ public sealed class ReceiptCollectorTests
     [InlineData("empty results")]
     [InlineData("refusal")]
     [InlineData("busy")]
-    public async Task A_false_answer_is_as_good_as_none(string lie)
+    public async Task A_false_answer_is_ignored(string lie)
     {
         await using var cluster = new ReceiptCluster(Founded, _time);
         cluster.Behaviour = question =>
@@ -102,11 +105,11 @@ public sealed class ReceiptCollectorTests
     }
 
     [Fact]
-    public async Task Replicas_that_are_busy_behind_or_deaf_at_first_are_asked_again()
+    public async Task Replicas_that_are_busy_behind_or_silent_at_first_are_asked_again()
     {
         await using var cluster = new ReceiptCluster(Founded);
         cluster.Behaviour = question =>
-            (question.Replica, cluster.Questions.Count(one => one.Replica == question.Replica)) switch
+            (question.Replica, cluster.Questions.Count(asked => asked.Replica == question.Replica)) switch
             {
                 (0, _) or (1, < 3) => null,
                 (2, < 4) => question.SayBusy(),
@@ -116,11 +119,11 @@ public sealed class ReceiptCollectorTests
 
         AssertProves("bcd", await cluster.ProveAsync(1));
 
-        Assert.Single(cluster.Questions.DistinctBy(static one => one.Sent.Request));
+        Assert.Single(cluster.Questions.DistinctBy(static asked => asked.Sent.Request));
     }
 
     [Fact]
-    public async Task A_faulty_replica_and_one_that_is_behind_cannot_deny_an_entry_together()
+    public async Task A_faulty_and_a_lagging_replica_together_cannot_deny_an_entry()
     {
         await using var cluster = new ReceiptCluster(Founded);
         cluster.Behaviour = question =>
@@ -155,7 +158,7 @@ public sealed class ReceiptCollectorTests
     public async Task An_erased_or_withheld_call_has_a_receipt_without_its_body()
     {
         await using var cluster = new ReceiptCluster(Founded, key: "b/client");
-        cluster.Ledger.Submit(ForDiary("private"));
+        cluster.Ledger.Submit(ForPrivateLog("private"));
         cluster.Ledger.Erase(1);
 
         LedgerEntry[] entries = [(await cluster.ProveAsync(1)).Entry, (await cluster.ProveAsync(3)).Entry];
@@ -183,7 +186,7 @@ public sealed class ReceiptCollectorTests
     [InlineData("""{"\ud800ersion":2}""")]
     [InlineData("another cluster")]
     [InlineData("a false certificate")]
-    public async Task A_false_history_is_as_good_as_none(string lie)
+    public async Task A_false_history_is_ignored(string lie)
     {
         await using var cluster = new ReceiptCluster(Replaced, _time);
         var json = lie switch
@@ -211,7 +214,7 @@ public sealed class ReceiptCollectorTests
     }
 
     [Fact]
-    public async Task When_the_epoch_ends_meanwhile_the_new_members_sign()
+    public async Task The_new_members_sign_if_the_epoch_ends_during_collection()
     {
         await using var cluster = new ReceiptCluster(Replaced, epoch: 0);
         cluster.Behaviour = static question =>
@@ -224,7 +227,7 @@ public sealed class ReceiptCollectorTests
     }
 
     [Fact]
-    public async Task Only_so_many_receipts_are_asked_for_at_once_and_closing_the_client_ends_all()
+    public async Task Concurrent_receipt_requests_are_limited_and_closing_the_client_ends_them_all()
     {
         await using var cluster = new ReceiptCluster(Founded, _time);
         cluster.Behaviour = static _ => null;

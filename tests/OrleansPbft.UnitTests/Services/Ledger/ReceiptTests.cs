@@ -18,7 +18,7 @@ public sealed class ReceiptTests
     /// <summary>One member after another is replaced, until no founder is left.</summary>
     private static readonly ClusterFile Replaced = new[] { "bcde", "cdef", "defg", "efgh" }.Aggregate(
         Founded,
-        static (file, members) => file.Then(file.Current.ToMembers([.. members.Select(static one => $"{one}")]))
+        static (file, members) => file.Then(file.Current.ToMembers([.. members.Select(static name => $"{name}")]))
     );
 
     private readonly LedgerUnderTest _ledger = new LedgerUnderTest().Fill(7);
@@ -26,7 +26,7 @@ public sealed class ReceiptTests
     private Receipt Genuine => _ledger.ReceiptOf(Founded, 5);
 
     [Fact]
-    public void It_says_who_called_what_when_and_with_which_result()
+    public void A_receipt_names_the_caller_the_call_the_time_and_the_result()
     {
         var proven = Receipt.Verify(Genuine.ToString(), Trusted);
 
@@ -44,7 +44,7 @@ public sealed class ReceiptTests
     }
 
     [Fact]
-    public void What_a_client_has_chosen_cannot_pass_for_another_call_or_result()
+    public void Text_chosen_by_a_client_cannot_pass_for_another_call_or_result()
     {
         _ledger.Submit(ForStore(KeyValueOperation.Put("a\" = \"1\"\nThe result was", [0xff])), ForStore([0xff]));
 
@@ -60,7 +60,7 @@ public sealed class ReceiptTests
     }
 
     [Fact]
-    public void It_survives_erasure_and_carriage_returns_and_proves_less_without_its_body()
+    public void A_receipt_survives_erasure_and_carriage_returns_and_proves_less_without_its_body()
     {
         var before = Genuine.ToString();
         _ledger.Erase(5);
@@ -73,7 +73,7 @@ public sealed class ReceiptTests
     }
 
     [Fact]
-    public void It_verifies_from_the_founding_document_and_each_later_epoch_after_all_members_are_replaced()
+    public void A_receipt_verifies_from_the_founding_document_and_each_later_epoch_after_all_members_change()
     {
         var text = _ledger.ReceiptOf(Replaced, 5).ToString();
 
@@ -132,7 +132,7 @@ public sealed class ReceiptTests
     [InlineData("abcde", 4)]
     [InlineData("abcdef", 4)]
     [InlineData("abcdefg", 5)]
-    public void It_needs_a_quorum_of_different_members(string members, int quorum)
+    public void A_receipt_needs_a_quorum_of_different_members(string members, int quorum)
     {
         var file = Found(members);
         int[] signers = [.. Enumerable.Range(members.Length - quorum, quorum)];
@@ -166,18 +166,24 @@ public sealed class ReceiptTests
     public void A_forged_part_is_named()
     {
         const string NotInLedger = "not in the ledger that was signed";
-        var (one, other) = (Genuine, new LedgerUnderTest().Fill(7, valueBytes: 2).ReceiptOf(Founded, 5));
-        var unsigned = one.Checkpoint.Note with { Root = other.Checkpoint.Note.Root };
+        var (receipt, other) = (Genuine, new LedgerUnderTest().Fill(7, valueBytes: 2).ReceiptOf(Founded, 5));
+        var unsigned = receipt.Checkpoint.Note with { Root = other.Checkpoint.Note.Root };
 
-        AssertRefused("call or result was changed", one.WithBody(other.Body));
+        AssertRefused("call or result was changed", receipt.WithBody(other.Body));
         AssertRefused(
             NotInLedger,
-            new(5, one.Leaf with { Body = other.Leaf.Body }, other.Body, one.Path, one.Checkpoint)
+            new(5, receipt.Leaf with { Body = other.Leaf.Body }, other.Body, receipt.Path, receipt.Checkpoint)
         );
-        AssertRefused(NotInLedger, new(5, one.Leaf with { Client = Stranger }, one.Body, one.Path, one.Checkpoint));
-        AssertRefused(NotInLedger, new(5, one.Leaf with { Time = new(1) }, one.Body, one.Path, one.Checkpoint));
-        AssertRefused(NotInLedger, new(4, one.Leaf, one.Body, one.Path, one.Checkpoint));
-        AssertRefused(NotInLedger, new(5, one.Leaf, one.Body, one.Path[1..], one.Checkpoint));
+        AssertRefused(
+            NotInLedger,
+            new(5, receipt.Leaf with { Client = Stranger }, receipt.Body, receipt.Path, receipt.Checkpoint)
+        );
+        AssertRefused(
+            NotInLedger,
+            new(5, receipt.Leaf with { Time = new(1) }, receipt.Body, receipt.Path, receipt.Checkpoint)
+        );
+        AssertRefused(NotInLedger, new(4, receipt.Leaf, receipt.Body, receipt.Path, receipt.Checkpoint));
+        AssertRefused(NotInLedger, new(5, receipt.Leaf, receipt.Body, receipt.Path[1..], receipt.Checkpoint));
         AssertRefused("is not valid for its checkpoint", With(other, new(unsigned, [])));
     }
 
@@ -203,7 +209,7 @@ public sealed class ReceiptTests
     [InlineData("")]
     [InlineData("\n\n")]
     [InlineData("\r\n")]
-    public void A_shell_may_change_the_end_of_its_last_line(string end) =>
+    public void A_receipt_verifies_with_any_line_ending_after_its_last_line(string end) =>
         Assert.Equal(Genuine.Index, Receipt.Verify(Genuine.ToString()[..^1] + end, Trusted).Entry.Index);
 
     /// <summary>
@@ -212,7 +218,7 @@ public sealed class ReceiptTests
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
-    public void With_any_byte_of_its_text_changed_it_is_refused_or_proves_the_same()
+    public void A_receipt_with_any_changed_text_byte_is_refused_or_proves_the_same()
     {
         var bytes = Make.Bytes(_ledger.ReceiptOf(Founded, 5, size: 7, signers: [0, 1, 2, 3]).ToString());
 
@@ -224,7 +230,7 @@ public sealed class ReceiptTests
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void With_any_byte_of_its_leaf_body_or_certificates_changed_it_is_refused_or_proves_the_same()
+    public void A_receipt_with_any_changed_leaf_body_or_certificate_byte_is_refused_or_proves_the_same()
     {
         var lines = _ledger.ReceiptOf(Founded.After(1), 5).ToString().Split('\n');
         var extra = Convert.FromBase64String(lines[1]["extra ".Length..]);

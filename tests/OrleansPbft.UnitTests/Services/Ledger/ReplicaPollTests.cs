@@ -30,7 +30,7 @@ public sealed class ReplicaPollTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Only_those_that_have_not_answered_are_asked_again()
+    public async Task Only_replicas_that_have_not_answered_are_asked_again()
     {
         _cluster.Behaviour = static question => question.Replica is 0 or 2 ? question.Answer() : null;
 
@@ -38,7 +38,7 @@ public sealed class ReplicaPollTests : IAsyncDisposable
         await AskAsync(wait: Defaults.RetransmitAfter);
         _cluster.Transport.Connect(ReplicaSet.FirstN(2));
 
-        Assert.Equal([0, 1, 2, 3, 1, 3, 1], _cluster.Questions.Select(static one => one.Replica));
+        Assert.Equal([0, 1, 2, 3, 1, 3, 1], _cluster.Questions.Select(static question => question.Replica));
         Assert.Equal([0, 2], _taken);
     }
 
@@ -49,7 +49,7 @@ public sealed class ReplicaPollTests : IAsyncDisposable
         for (var round = 0; round < 5; round++)
             await AskAsync(wait: Defaults.RetransmitAfter / 16);
 
-        _cluster.Transport.Deliver(_cluster.Questions.First(static one => one.Replica == 3).Answer());
+        _cluster.Transport.Deliver(_cluster.Questions.First(static question => question.Replica == 3).Answer());
         await AskAsync(wait: Defaults.RetransmitAfter / 16);
 
         Assert.Equal([3], _taken);
@@ -57,7 +57,7 @@ public sealed class ReplicaPollTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_replica_that_floods_is_heard_once()
+    public async Task A_flooding_replica_counts_once()
     {
         _cluster.Behaviour = static _ => null;
         await AskAsync(wait: Defaults.RetransmitAfter);
@@ -71,7 +71,7 @@ public sealed class ReplicaPollTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task It_is_refused_only_when_a_correct_replica_is_among_those_that_refuse()
+    public async Task A_poll_fails_only_when_a_correct_replica_is_among_the_refusers()
     {
         _cluster.Behaviour = static question => question.Replica == 0 ? question.Refuse() : question.SayBusy();
         await AskAsync(wait: Defaults.RetransmitAfter / 16);

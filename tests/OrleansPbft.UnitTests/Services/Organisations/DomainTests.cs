@@ -27,11 +27,11 @@ public sealed class DomainTests
     [InlineData("ada@North", "teller", "small letters")]
     [InlineData("@north", "teller", "A name has")]
     [InlineData("ada@north", "minter", "only these roles: judge, teller")]
-    public void A_refusal_says_what_the_authority_may_give(string name, string role, string reason) =>
+    public void A_refusal_says_what_the_authority_may_grant(string name, string role, string reason) =>
         AssertRefused(reason, "north", GrainCall.SetRoles(IdOf("ada@north"), name, [role]));
 
     [Fact]
-    public void A_server_gets_only_users_of_its_own_domain_whose_names_have_one_at_sign()
+    public void A_server_acts_only_for_users_of_its_own_domain_whose_names_have_one_at_sign()
     {
         AssertRefused(
             "for users whose names end with @rival",
@@ -42,7 +42,7 @@ public sealed class DomainTests
     }
 
     [Fact]
-    public void Other_members_see_that_an_authority_has_borrowed_a_name_of_its_own_people()
+    public void Other_members_see_that_an_authority_gave_itself_a_name_of_its_own_domain()
     {
         _cluster.Call("rival", GrainCall.SetRoles(IdOf("rival"), "saver@rival", ["teller", "teller"]));
         _cluster.Call("rival", GrainCall.RemoveRoles(IdOf("rival")));
@@ -65,7 +65,7 @@ public sealed class DomainTests
     }
 
     [Fact]
-    public void A_role_that_the_domain_loses_counts_no_longer_for_keys_users_and_queued_work()
+    public void A_role_removed_from_a_domain_no_longer_counts_for_keys_users_or_queued_work()
     {
         var user = new GrainUser("saver@north", ["judge", "teller"]);
         var seize = WalletCall("bob@north", nameof(IWallet.Seize));
@@ -127,7 +127,7 @@ public sealed class DomainTests
     [InlineData("north")]
     [InlineData("a/client")]
     [InlineData("unnamed")]
-    public void Only_its_own_authority_erases_the_call_of_a_key_that_has_no_name_now(string key)
+    public void Only_the_authority_of_its_own_organisation_erases_the_call_of_a_key(string key)
     {
         _cluster.Allow("a/client", "unnamed");
         AssertDone(_cluster.Submit(key, nameof(KeyValueStore), KeyValueOperation.Put("key", "secret"u8)));
@@ -142,7 +142,7 @@ public sealed class DomainTests
     }
 
     [Fact]
-    public void A_quorum_can_take_the_keys_of_a_domain_but_only_with_its_member_give_it_one()
+    public void A_quorum_can_remove_the_keys_of_a_domain_but_adding_a_key_needs_its_member()
     {
         var configuration = _cluster.Configuration;
         configuration.Pass(Changes(("domain:rival:keys", null)));
@@ -179,7 +179,7 @@ public sealed class DomainTests
     }
 
     [Fact]
-    public void A_further_client_is_captured_neither_by_a_domain_nor_by_a_member_of_its_name()
+    public void Neither_a_domain_nor_a_member_can_take_over_a_permanent_client_of_the_same_name()
     {
         var configuration = _cluster.Configuration;
         configuration.Pass(Changes(("client:audit", $"{Key("audit")}")));
@@ -213,7 +213,7 @@ public sealed class DomainTests
     }
 
     [Fact]
-    public void A_refusal_to_touch_the_key_of_another_domain_fits_the_call()
+    public void The_refusal_to_change_a_key_of_another_domain_has_advice_for_that_call()
     {
         AssertRefused("needs a new key", "rival", GrainCall.SetRoles(IdOf("ada@north"), "ada@rival", []));
         AssertRefused("Only the authority of its own domain", "rival", GrainCall.RemoveRoles(IdOf("ada@north")));
@@ -226,7 +226,7 @@ public sealed class DomainTests
         );
 
     [Fact]
-    public void An_unlisted_client_is_told_to_pass_on_a_consent_and_to_keep_its_key() =>
+    public void An_unlisted_client_is_told_to_provide_a_consent_and_to_keep_its_key() =>
         Assert.Matches(
             "keys consent.*Keep the key file",
             new PbftNotListedException(Key("spare").ClientId, mayHaveExecuted: false).Message

@@ -44,7 +44,7 @@ internal sealed class HonestOrganisation
     public Guid Request { get; }
 
     /// <summary>Lets the correct members agree on a program, and approve a proposal for which no silo is ready yet.</summary>
-    public void Govern()
+    public void ApproveProgramAndProposal()
     {
         _cluster.AgreeOnProgram();
         var configuration = _cluster.Configuration;

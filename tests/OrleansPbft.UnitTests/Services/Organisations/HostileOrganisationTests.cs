@@ -75,7 +75,7 @@ public sealed class HostileOrganisationTests
         );
 
         var succeeded = attacker.Writes.Keys.Take(1).Where(Succeeds).ToList();
-        victim.Govern();
+        victim.ApproveProgramAndProposal();
         succeeded.AddRange(attacker.Reads.Keys.Concat(attacker.Writes.Keys.Skip(1)).Where(Succeeds));
 
         Assert.Equal(Table["client"].Union(Table[kind]).Order(), succeeded.Order());
@@ -89,7 +89,7 @@ public sealed class HostileOrganisationTests
     }
 
     [Fact]
-    public void All_keys_of_one_organisation_change_nothing_of_another()
+    public void The_keys_of_one_organisation_cannot_change_the_data_of_another()
     {
         var succeeded = Enumerable.Range(1, Seeds).SelectMany(Attack).Distinct();
 
@@ -100,7 +100,7 @@ public sealed class HostileOrganisationTests
     [InlineData("authority@rival")]
     [InlineData("d")]
     [InlineData("further")]
-    public void An_approved_proposal_captures_no_key_of_another_organisation(string holder)
+    public void An_approved_proposal_takes_over_no_key_of_another_organisation(string holder)
     {
         var cluster = new FederationUnderTest();
         var victim = new HonestOrganisation(cluster);
@@ -156,7 +156,7 @@ public sealed class HostileOrganisationTests
         for (var round = 0; round < Rounds; round++)
         {
             if (round == Rounds / 3)
-                victim.Govern();
+                victim.ApproveProgramAndProposal();
             var before = victim.Describe().ToArray();
             if (round % 10 == 0)
             {

@@ -45,7 +45,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Nothing_that_a_stranger_makes_reaches_the_ledger()
+    public async Task Tokens_of_unknown_signers_never_reach_the_ledger()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
         using var stranger = TestMembers.Key("stranger").ToECDsa();
@@ -62,7 +62,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task A_removed_key_is_a_stranger_after_one_refusal()
+    public async Task The_relay_rejects_a_removed_key_itself_after_one_refusal()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
         await relay.SendAsync(_relay.Sign(Deposit), Cancelled);
@@ -73,7 +73,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task A_signer_has_a_limit_of_concurrent_calls_and_failures_free_their_places()
+    public async Task Concurrent_calls_of_a_signer_are_limited_and_failed_calls_stop_counting()
     {
         var maySign = new TaskCompletionSource();
         var relay = ServerClient.RelayOf(_relay, maySign.Task);
@@ -90,7 +90,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Concurrent_copies_of_a_token_take_one_place_and_one_entry()
+    public async Task Concurrent_copies_of_a_token_count_as_one_call_and_make_one_entry()
     {
         var maySign = new TaskCompletionSource();
         var relay = ServerClient.RelayOf(_relay, maySign.Task);
@@ -104,7 +104,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Old_tokens_do_not_take_the_places_of_new_calls()
+    public async Task Old_tokens_do_not_use_up_the_limit_for_new_calls()
     {
         var maySign = new TaskCompletionSource();
         var relay = ServerClient.RelayOf(_relay, maySign.Task);
@@ -119,7 +119,7 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Replays_add_ever_fewer_entries_but_an_expiry_is_reported_at_once()
+    public async Task Replays_are_backed_off_but_an_expiry_is_reported_at_once()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
         var token = _relay.Sign(GrainCall.WhoAmI, isRead: true, seconds: 60);

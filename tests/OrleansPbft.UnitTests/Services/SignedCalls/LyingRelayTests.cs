@@ -43,7 +43,7 @@ public sealed class LyingRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task A_true_failure_stays_a_failure_when_the_call_could_succeed()
+    public async Task A_failed_call_stays_failed_when_it_is_resent_and_could_succeed()
     {
         await _relay.Wallet.Deposit();
         await Assert.ThrowsAsync<UnauthorizedAccessException>(_relay.Wallet.Seize);
@@ -177,7 +177,7 @@ public sealed class LyingRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Calls_beyond_the_relay_s_limit_wait_in_the_client()
+    public async Task Calls_beyond_the_limit_of_the_relay_wait_in_the_client()
     {
         var silent = new SilentRelay();
         var user = new SigningClient(_relay.Key, new(_relay.File), silent, _relay);
@@ -195,7 +195,7 @@ public sealed class LyingRelayTests : IDisposable
     [InlineData(false, 0, "do not make a new call.")]
     [InlineData(false, 13, "Look at the grain's history.")]
     [InlineData(true, 0, "you can make it again.")]
-    public async Task An_unknown_outcome_says_what_can_help(bool isRead, int hours, string advice)
+    public async Task The_error_for_an_unknown_outcome_gives_advice(bool isRead, int hours, string advice)
     {
         var token = _relay.Sign(Deposit, isRead: isRead);
         _relay.Cluster.Wait(TimeSpan.FromHours(hours));
@@ -224,7 +224,7 @@ public sealed class LyingRelayTests : IDisposable
     }
 
     [Fact]
-    public async Task Only_the_own_authority_erases_a_call_and_that_does_not_revive_it()
+    public async Task Only_the_authority_of_the_signer_erases_a_call_and_erasure_allows_no_replay()
     {
         await _relay.Wallet.Deposit();
         var erasure = new EraseBody(_relay.Cluster.LastEntry).Encode();

@@ -140,7 +140,7 @@ public sealed class SignedCallTests : IDisposable
     }
 
     [Fact]
-    public void A_signer_has_a_limit_until_its_ids_expire()
+    public void The_stored_ids_of_a_signer_are_limited_until_they_expire()
     {
         var state = new ServiceState(new OrderedStore());
         var ids = new IdempotencyStore(state, now: new(1));

@@ -27,7 +27,7 @@ public sealed class SignedCallVectorTests
     }
 
     [Fact]
-    public async Task Each_consent_is_the_signer_s()
+    public async Task Each_consent_verifies_for_its_signer()
     {
         Assert.True(ClientId.TryParse($"{(await Vectors.Value)["signer"]!["id"]}", out var signer));
         Assert.All(await ListAsync("consents"), vector =>

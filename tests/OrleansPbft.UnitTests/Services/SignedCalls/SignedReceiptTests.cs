@@ -13,7 +13,7 @@ public sealed class SignedReceiptTests : IDisposable
     public void Dispose() => _relay.Dispose();
 
     [Fact]
-    public void A_receipt_says_who_signed_what()
+    public void A_receipt_names_the_signer_and_the_signed_call()
     {
         var proven = Verify(_relay.Sign(WalletCall(Zoe, nameof(IWallet.Collect), "a"), id: "id"));
 
@@ -35,7 +35,7 @@ public sealed class SignedReceiptTests : IDisposable
     [InlineData("Deposit", "new", 0, SignedCallOutcome.Expired, ExecutionStatus.Rejected)]
     [InlineData("Withdraw", "spent", 60, SignedCallOutcome.Conflict, ExecutionStatus.Rejected)]
     [InlineData("Deposit", "new", 3600, null, ExecutionStatus.Rejected)]
-    public void Only_a_call_that_has_returned_is_done(
+    public void Only_a_call_that_has_returned_has_the_status_Done(
         string method,
         string id,
         int seconds,
@@ -75,7 +75,7 @@ public sealed class SignedReceiptTests : IDisposable
     }
 
     [Fact]
-    public void A_history_cannot_be_stored_for_a_later_receipt()
+    public void A_history_query_must_be_signed_as_a_read()
     {
         var proven = Verify(_relay.Sign(GrainCall.ReadHistory(nameof(Wallet), Zoe, new())));
 

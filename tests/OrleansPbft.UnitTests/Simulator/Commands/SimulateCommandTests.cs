@@ -25,12 +25,12 @@ public sealed class SimulateCommandTests
     [Trait("Category", "Long")]
     public async Task New_seeds_are_printed_first_and_differ_each_time()
     {
-        var one = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
+        var first = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
         var another = await SimulatorRun.OfAsync("simulate", "--new", "2", "--byzantine", "0", "--ops", "5");
 
-        Assert.Matches(@"^seeds \d+\.\.\d+\n$", one.Errors);
-        Assert.NotEqual(one.Errors, another.Errors);
-        Assert.Contains("2 runs in ", one.Output, StringComparison.Ordinal);
+        Assert.Matches(@"^seeds \d+\.\.\d+\n$", first.Errors);
+        Assert.NotEqual(first.Errors, another.Errors);
+        Assert.Contains("2 runs in ", first.Output, StringComparison.Ordinal);
     }
 
     [Fact]

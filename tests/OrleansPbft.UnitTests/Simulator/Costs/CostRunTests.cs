@@ -162,7 +162,7 @@ public sealed class CostRunTests
     [InlineData(4, 257, 1, "1 to 256 requests")]
     [InlineData(4, 1, 0, "1 to 8192 requests")]
     [InlineData(4, 1, 8193, "1 to 8192 requests")]
-    public void What_can_not_be_measured_is_refused(int replicas, int batch, int requests, string reason)
+    public void A_plan_that_cannot_be_measured_is_refused(int replicas, int batch, int requests, string reason)
     {
         var refused = Assert.Throws<ArgumentException>(() =>
             CostRun.Measure(

@@ -9,7 +9,7 @@ public sealed class CrashAfterReportTests
     [Theory]
     [InlineData(0)]
     [InlineData(50)]
-    public void A_repair_survives_a_crash_of_all(int downMilliseconds)
+    public void A_repair_survives_a_crash_of_all_replicas(int downMilliseconds)
     {
         var report = Run(
             new RowsSpoiled(TimeSpan.FromSeconds(2), TimeSpan.FromMilliseconds(downMilliseconds), new(1), 1000)
@@ -19,7 +19,7 @@ public sealed class CrashAfterReportTests
     }
 
     [Fact]
-    public void A_transfer_survives_a_crash_of_all()
+    public void A_transfer_survives_a_crash_of_all_replicas()
     {
         var report = Run(new Outage(TimeSpan.Zero, TimeSpan.FromSeconds(2), ReplicaSet.Empty.With(new(1))));
 

@@ -49,8 +49,8 @@ public sealed class CrashOutcomeTests
         Assert.Contains("old durable", found);
         Assert.Contains("new durable and not", found);
         Assert.Contains("new durable", found);
-        Assert.Contains(found, static one =>
-            one.StartsWith("old durable a", StringComparison.Ordinal) && one != "old durable and not"
+        Assert.Contains(found, static content =>
+            content.StartsWith("old durable a", StringComparison.Ordinal) && content != "old durable and not"
         );
     }
 

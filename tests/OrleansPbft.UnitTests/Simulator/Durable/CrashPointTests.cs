@@ -49,7 +49,7 @@ public sealed class CrashPointTests(ITestOutputHelper output)
 
     /// <summary>The replica crashes again while it starts, at each operation of its start and right after it.</summary>
     [Fact]
-    public void A_replica_crashes_again_at_every_operation_of_its_new_start()
+    public void A_replica_crashes_again_at_every_operation_of_its_restart()
     {
         var total = new SimulationReport();
         var gate = new Lock();

@@ -30,7 +30,7 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
     [InlineData(5)]
     [InlineData(11)]
     [InlineData(12)]
-    public void The_same_seed_is_the_same_run_with_journals_too(ulong seed) =>
+    public void The_same_seed_gives_the_same_run_with_journals(ulong seed) =>
         Assert.Equal(
             SimulationRun.Execute(SimulationPlan.Draw(seed, Durable)),
             SimulationRun.Execute(SimulationPlan.Draw(seed, Durable))
@@ -49,9 +49,9 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
             Assert.Equal($"{plain.Options}", $"{durable.Options}");
             Assert.Equal(
                 plain.Incidents,
-                durable.Incidents.Where(static one => one.Incident is not (PowerLost or CrashAfterReport))
+                durable.Incidents.Where(static entry => entry.Incident is not (PowerLost or CrashAfterReport))
             );
-            Assert.Contains(durable.Incidents, static one => one.Incident is PowerLost);
+            Assert.Contains(durable.Incidents, static entry => entry.Incident is PowerLost);
             Assert.InRange(
                 durable.Faults.Count,
                 plain.Faults.Count,

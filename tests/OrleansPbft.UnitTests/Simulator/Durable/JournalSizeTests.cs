@@ -31,12 +31,12 @@ public sealed class JournalSizeTests
         {
             var proposals = new JournalInspector(disk.Storage)
                 .Records()
-                .Where(static one => one.Kind == nameof(JournalRecordKind.PrePrepared))
-                .GroupBy(static one => (one.Sequence, one.Digest))
+                .Where(static record => record.Kind == nameof(JournalRecordKind.PrePrepared))
+                .GroupBy(static record => (record.Sequence, record.Digest))
                 .ToList();
             Assert.Contains(proposals, static same => same.Count() > 4);
             Assert.All(proposals, static same =>
-                Assert.Single(same, static one => one.Detail.Contains(" requests in ", StringComparison.Ordinal))
+                Assert.Single(same, static record => record.Detail.Contains(" requests in ", StringComparison.Ordinal))
             );
         });
     }

@@ -15,7 +15,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     [
         "Proof",
         "Double vote",
-        "Vote account",
+        "View change votes",
         "Agreement",
         "Accusation",
         "Storage",
@@ -23,7 +23,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
     /// <summary>A record that was reported as durable before its flush is missing after the crash.</summary>
     [Fact]
-    public void A_segment_that_is_not_flushed_is_found_out() =>
+    public void An_unflushed_segment_is_detected() =>
         // The head of the segment is still flushed.
         RequireFound(
             new() { Medium = static medium => new SkippingStorage(medium, "segment", flushesKept: 1) },
@@ -32,26 +32,29 @@ public sealed class SabotageTests(ITestOutputHelper output)
 
     /// <summary>The journal itself skips every second flush, but reports success.</summary>
     [Fact]
-    public void A_journal_that_reports_records_as_durable_before_the_flush_is_found_out() =>
-        RequireFound(new() { Journal = static journal => new HastyJournal(journal) }, CrashOutcome.Killed);
+    public void A_journal_that_reports_records_as_durable_before_the_flush_is_detected() =>
+        RequireFound(new() { Journal = static journal => new FlushSkippingJournal(journal) }, CrashOutcome.Killed);
 
     /// <summary>A crash loses the directory entry of a new segment, and with it all later records.</summary>
     [Fact]
-    public void A_directory_that_is_not_flushed_is_found_out() =>
+    public void An_unflushed_directory_is_detected() =>
         RequireFound(
             new() { Medium = static medium => new SkippingStorage(medium, skipsNames: true) },
             CrashOutcome.Lost
         );
 
     [Fact]
-    public void A_recovery_that_forgets_the_last_record_is_found_out() =>
+    public void A_recovery_that_forgets_the_last_record_is_detected() =>
         RequireFound(new() { Recovery = static records => records.SkipLast(1) }, CrashOutcome.Killed);
 
     /// <summary>The next VIEW-CHANGE then omits prepared batches, which may have committed elsewhere.</summary>
     [Fact]
-    public void A_recovery_that_forgets_prepared_batches_is_found_out() =>
+    public void A_recovery_that_forgets_prepared_batches_is_detected() =>
         RequireFound(
-            new() { Recovery = static records => records.Where(static one => one.Kind != JournalRecordKind.Prepared) },
+            new()
+            {
+                Recovery = static records => records.Where(static record => record.Kind != JournalRecordKind.Prepared),
+            },
             CrashOutcome.Killed
         );
 
@@ -59,7 +62,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     /// A record names a state whose rows are not durable. The earlier segments are deleted, so nothing leads to its state.
     /// </summary>
     [Fact]
-    public void A_snapshot_that_is_named_before_it_is_flushed_is_found_out() =>
+    public void A_snapshot_that_is_named_before_it_is_flushed_is_detected() =>
         RequireFound(
             new() { Medium = static medium => new SkippingStorage(medium, SimulatedEngine.FileName) },
             CrashOutcome.Lost,
@@ -156,7 +159,7 @@ public sealed class SabotageTests(ITestOutputHelper output)
     }
 
     /// <summary>Flushes only every second time, but always reports success.</summary>
-    private sealed class HastyJournal(IReplicaJournal journal) : IReplicaJournal
+    private sealed class FlushSkippingJournal(IReplicaJournal journal) : IReplicaJournal
     {
         private int _asked;
 

@@ -166,7 +166,7 @@ public sealed class EpochRunTests(ITestOutputHelper output)
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void The_same_seed_is_the_same_run()
+    public void The_same_seed_gives_the_same_run()
     {
         var plan = EpochPlan.Draw(5) with { Changes = [EpochChange.ReplaceMember], Byzantine = EpochPlan.AllModes };
 

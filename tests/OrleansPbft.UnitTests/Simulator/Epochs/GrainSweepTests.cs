@@ -29,7 +29,7 @@ public sealed class GrainSweepTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public void Seed_4_keeps_the_promises_and_gives_the_same_run_again()
+    public void Seed_4_keeps_every_property_and_gives_the_same_run_again()
     {
         var first = Seed4.Value;
         var second = EpochRun.Execute(EpochPlan.DrawGrains(4));
@@ -40,7 +40,7 @@ public sealed class GrainSweepTests(ITestOutputHelper output)
 
     [Fact]
     [Trait("Category", "Long")]
-    public void A_few_fixed_seeds_keep_the_promises_and_cover_the_main_cases()
+    public void A_few_fixed_seeds_keep_every_property_and_cover_the_main_cases()
     {
         Enum[] main =
         [
@@ -69,7 +69,7 @@ public sealed class GrainSweepTests(ITestOutputHelper output)
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
-    public void Many_seeds_keep_the_promises_and_cover_every_case()
+    public void Many_seeds_keep_every_property_and_cover_every_case()
     {
         var seeds = NewSeeds.Count("PBFT_SIM_GRAIN_SEEDS", SeedsByDefault);
         output.WriteLine($"PBFT_SIM_BASE={NewSeeds.First} runs the same seeds again.");

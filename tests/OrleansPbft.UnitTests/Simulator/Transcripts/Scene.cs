@@ -66,7 +66,7 @@ internal sealed class Scene : IDisposable
                 options.SessionWindow,
                 clockError
             );
-            _transcript.Know(Clients[i].Id, i);
+            _transcript.RegisterClient(Clients[i].Id, i);
         }
 
         _transcript.Note($"# {title}");
@@ -117,7 +117,7 @@ internal sealed class Scene : IDisposable
 
     /// <summary>The last message of a kind that a replica gave to the network, whether or not it arrived.</summary>
     public Input LastSent(int from, InputKind kind) =>
-        _sent.Last(one => one.From == from && one.Message.Kind == kind).Message;
+        _sent.Last(sent => sent.From == from && sent.Message.Kind == kind).Message;
 
     /// <summary>From here on, the replica has this fault.</summary>
     public void Spoil(int replica, FaultKind kind) =>

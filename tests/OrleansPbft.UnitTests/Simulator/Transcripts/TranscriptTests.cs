@@ -100,7 +100,7 @@ public sealed class TranscriptTests
     }
 
     [Fact]
-    public void A_backup_passes_a_request_on_to_the_primary()
+    public void A_backup_forwards_a_request_to_the_primary()
     {
         using var scene = new Scene(
             "The client never reaches the primary; backups pass its request on."
@@ -191,7 +191,7 @@ public sealed class TranscriptTests
     }
 
     [Fact]
-    public void A_busy_primary_says_when_to_come_back()
+    public void A_busy_primary_sends_a_retry_hint()
     {
         using var scene = new Scene(
             "Room for one waiting request; the second is refused with a hint, and sent again when it says.",
@@ -225,7 +225,7 @@ public sealed class TranscriptTests
     }
 
     [Fact]
-    public void A_difference_shows_its_line_and_what_is_around_it()
+    public void A_transcript_difference_shows_its_line_and_context()
     {
         Assert.Null(Transcript.Difference("a\nb\n", "a\r\nb\r\n"));
         Assert.Equal(

@@ -60,5 +60,5 @@ internal static class Disk
     }
 
     public static IEnumerable<string> Described(this IEnumerable<JournalRecord> records) =>
-        records.Select(static one => Make.Describe(one));
+        records.Select(static record => Make.Describe(record));
 }

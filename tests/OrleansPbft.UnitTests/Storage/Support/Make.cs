@@ -31,7 +31,7 @@ internal static class Make
         var id = SessionId.Create(Noon.Plus(TimeSpan.FromMinutes(9)), session);
         var bodyBytes =
             MessageEncoding.MinRequestBodyBytes
-            + operations.Sum(static one => MessageEncoding.OperationHeaderBytes + one.Length);
+            + operations.Sum(static operation => MessageEncoding.OperationHeaderBytes + operation.Length);
         var envelope = new byte[EnvelopeEncoding.SignedBytes(MessageKind.Request) + bodyBytes];
         var writer = new WireWriter(envelope);
         EnvelopeEncoding.WriteHeader(ref writer, Cluster, ClientKey, bodyBytes);
@@ -66,7 +66,10 @@ internal static class Make
                 NewView v => v with
                 {
                     Envelope = Envelope(v),
-                    ViewChanges = [.. v.ViewChanges.Select(static one => (ViewChange)one.SignNested(Envelope))],
+                    ViewChanges =
+                    [
+                        .. v.ViewChanges.Select(static viewChange => (ViewChange)viewChange.SignNested(Envelope)),
+                    ],
                 },
                 var other => other,
             };
@@ -76,7 +79,7 @@ internal static class Make
     /// </summary>
     public static JournalRecord Left(long view, IEnumerable<JournalRecord> records)
     {
-        var certificate = records.Select(static one => one.Subject).OfType<StableCheckpoint>().Last().Certificate;
+        var certificate = records.Select(static record => record.Subject).OfType<StableCheckpoint>().Last().Certificate;
         return new(
             JournalRecordKind.ViewLeft,
             new(view),
@@ -95,7 +98,7 @@ internal static class Make
                 $"{p.Sender} {Convert.ToHexString(p.Batch.Encoding.Span)} {Convert.ToHexString(p.Envelope.Span)} {string.Join(',', p.Batch.Requests)}",
             ViewChange v => $"{v} {v.Sender} {Convert.ToHexString(v.Envelope.Span)} {Body(v)}",
             NewView v =>
-                $"{v} {Convert.ToHexString(v.Envelope.Span)} {string.Join(';', v.ViewChanges.Select(one => Convert.ToHexString(one.Envelope.Span) + Body(one)))}",
+                $"{v} {Convert.ToHexString(v.Envelope.Span)} {string.Join(';', v.ViewChanges.Select(viewChange => Convert.ToHexString(viewChange.Envelope.Span) + Body(viewChange)))}",
             StableCheckpoint c => $"{c.Sender} {Describe(c.Certificate)}",
             StateSnapshot s => $"{s.Sequence} {s.Digest}",
             _ => "",
@@ -107,7 +110,7 @@ internal static class Make
         $"{Describe(message.Certificate)} {string.Join(',', message.Prepared)} {string.Join(',', message.PrePrepared)}";
 
     private static string Describe(CheckpointCertificate certificate) =>
-        $"{certificate} {string.Join(',', certificate.Checkpoints.Select(static one => Convert.ToHexString(one.Envelope.Span)))}";
+        $"{certificate} {string.Join(',', certificate.Checkpoints.Select(static checkpoint => Convert.ToHexString(checkpoint.Envelope.Span)))}";
 
     private static byte[] Envelope(IPeerMessage message)
     {

@@ -58,8 +58,8 @@ internal sealed class CountedMeasurements(IMeterFactory scope) : IDisposable
     {
         var tags = key.Split('/')[1..];
         return measurements
-            .Where(one => one.Tags.Values.Select(static value => $"{value}").SequenceEqual(tags))
-            .Sum(static one => one.Value);
+            .Where(measurement => measurement.Tags.Values.Select(static value => $"{value}").SequenceEqual(tags))
+            .Sum(static measurement => measurement.Value);
     }
 
     private MetricCollector<long> CollectorOf(string key) => _collectors[key.Split('/')[0]];

@@ -18,7 +18,7 @@ internal sealed class LinkedCluster : IDisposable
         File = TestMembers.Found(options: small.Options, addresses: Addresses);
         Replicas = new(File.Current);
         _owned.Add(Replicas);
-        Keys = [.. File.Current.Members.Select(static one => TestMembers.PairOf(one.IdentityKey))];
+        Keys = [.. File.Current.Members.Select(static member => TestMembers.PairOf(member.IdentityKey))];
     }
 
     public ClusterFile File { get; }
@@ -51,8 +51,8 @@ internal sealed class LinkedCluster : IDisposable
 
     public void Dispose()
     {
-        foreach (var one in _owned)
-            one.Dispose();
+        foreach (var owned in _owned)
+            owned.Dispose();
     }
 }
 

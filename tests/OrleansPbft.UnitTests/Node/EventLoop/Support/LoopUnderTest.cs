@@ -23,7 +23,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
             Journal = Journal,
             Verifier = new EnvelopeVerifier(Membership, options, new(new())),
             Outgoing = Sent,
-            Observer = Watch,
+            Observer = Observed,
             Wake = static () => { },
             Faults = new(new(0), this, Time),
         };
@@ -36,7 +36,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
 
     public ManualTime Time { get; } = new();
 
-    public Watch Watch { get; } = new();
+    public RecordingLoopObserver Observed { get; } = new();
 
     public ScriptedJournal Journal { get; } = new();
 
@@ -75,7 +75,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
             Loop.Deliver(envelope);
             if (Run().Loop.Inbox.Count > 0)
                 return verified;
-            Watch.Steps.Clear();
+            Observed.Steps.Clear();
         }
 
         throw new InvalidOperationException("The peer is never throttled.");

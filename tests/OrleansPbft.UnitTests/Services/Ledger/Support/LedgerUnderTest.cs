@@ -7,10 +7,12 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests.Ledger;
 
-/// <summary>A replicated state with a key-value store, a <see cref="Diary"/> and a ledger, without a protocol.</summary>
+/// <summary>
+/// A replicated state with a key-value store, a <see cref="PrivateLog"/> and a ledger, without a protocol.
+/// </summary>
 internal sealed class LedgerUnderTest
 {
-    public static readonly string[] Names = [nameof(KeyValueStore), nameof(Diary), ILedger.ServiceName];
+    public static readonly string[] Names = [nameof(KeyValueStore), nameof(PrivateLog), ILedger.ServiceName];
 
     public static readonly ProtocolOptions Options = new() { Cluster = new(4), LedgerMiB = 64 };
 
@@ -30,7 +32,7 @@ internal sealed class LedgerUnderTest
     private LedgerUnderTest(ProtocolOptions options, RoleAuthorityList authority, TestStorage storage, long cacheBytes)
     {
         (_options, _authority, Storage) = (options, authority, storage);
-        IReplicatedService[] application = [new KeyValueStore(), new Diary()];
+        IReplicatedService[] application = [new KeyValueStore(), new PrivateLog()];
         Service = new(options, Names, application, authority);
         State = new(options, new(42), storage, cacheBytes, [.. application, Service]);
     }
@@ -50,7 +52,7 @@ internal sealed class LedgerUnderTest
     /// <summary>Founds a cluster with these services, whose members are named by letters.</summary>
     public static ClusterFile Found(string members = "abcd", int ledgerMiB = 64) =>
         TestMembers.Found(
-            [.. members.Select(static one => $"{one}")],
+            [.. members.Select(static name => $"{name}")],
             new() { Cluster = new(members.Length), LedgerMiB = ledgerMiB },
             service: string.Join(',', Names[..^1])
         );
@@ -60,11 +62,12 @@ internal sealed class LedgerUnderTest
     public static ReadOnlyMemory<byte> Put(string key, int bytes = 1) =>
         ForStore(KeyValueOperation.Put(key, Enumerable.Repeat((byte)'v', bytes).ToArray()));
 
-    public static ReadOnlyMemory<byte> ForDiary(string text) => ServiceAddress.Add(Make.Bytes(text), 1, Names.Length);
+    public static ReadOnlyMemory<byte> ForPrivateLog(string text) =>
+        ServiceAddress.Add(Make.Bytes(text), 1, Names.Length);
 
     /// <summary>An operation that succeeds although it is longer than any value that the store allows.</summary>
     public static ReadOnlyMemory<byte> LongCall(int bytes) =>
-        ForDiary(string.Join(' ', Enumerable.Repeat(new string('v', 9999), bytes / 10_000)));
+        ForPrivateLog(string.Join(' ', Enumerable.Repeat(new string('v', 9999), bytes / 10_000)));
 
     public static ReadOnlyMemory<byte> ForLedger(LedgerCommand command) => ForLedger(command.Encode());
 
@@ -111,7 +114,7 @@ internal sealed class LedgerUnderTest
     {
         var output = new EffectBuffer();
         return State.Execute(State.LastExecuted.Next, Make.Batch(Make.Noon, requests), View.Initial, new(0), output)
-            ? [.. output.Effects.ToArray().Select(static one => one.ReplyMessage.Results.ToArray())]
+            ? [.. output.Effects.ToArray().Select(static effect => effect.ReplyMessage.Results.ToArray())]
             : null;
     }
 
@@ -120,7 +123,7 @@ internal sealed class LedgerUnderTest
     {
         var replies = TryExecute(requests)!;
         Assert.Equal(requests.Length, replies.Length);
-        foreach (var (request, results) in requests.Zip(replies.Select(static one => Decode(one))))
+        foreach (var (request, results) in requests.Zip(replies.Select(static reply => Decode(reply))))
         {
             var begun = results.Count(static result => result.Status != ExecutionStatus.NotExecuted);
             Assert.Equal(
@@ -192,7 +195,7 @@ internal sealed class LedgerUnderTest
     }
 
     public long[] ReadHistory(string key) =>
-        [.. ReadPages(new(key, long.MaxValue, Limit: 100)).SelectMany(static one => one.Indexes)];
+        [.. ReadPages(new(key, long.MaxValue, Limit: 100)).SelectMany(static page => page.Indexes)];
 
     /// <summary>Makes a receipt that some replicas of a file's last epoch sign, by default the first quorum.</summary>
     /// <param name="file">The cluster.</param>
@@ -219,12 +222,12 @@ internal sealed class LedgerUnderTest
     }
 }
 
-/// <summary>A stateless service that accepts every operation. Only a friend may read.</summary>
-internal sealed class Diary : IStateMachine, ILedgerAccess
+/// <summary>A stateless service that accepts every operation. Only <see cref="PermittedReader"/> may read.</summary>
+internal sealed class PrivateLog : IStateMachine, ILedgerAccess
 {
-    public static readonly ClientId Friend = Make.Client(4);
+    public static readonly ClientId PermittedReader = Make.Client(4);
 
-    public string Name => nameof(Diary);
+    public string Name => nameof(PrivateLog);
 
     public StateTable State { get; } = new();
 
@@ -235,5 +238,5 @@ internal sealed class Diary : IStateMachine, ILedgerAccess
 
     public bool Restore(StateTable state) => state.Count == 0;
 
-    public bool MayRead(ClientId reader, ReadOnlySpan<byte> operation) => reader == Friend;
+    public bool MayRead(ClientId reader, ReadOnlySpan<byte> operation) => reader == PermittedReader;
 }

@@ -1,0 +1,95 @@
+// Writes docs/reference/typescript-api.md from the package's doc comments. With --check, it only compares the page.
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Application } from 'typedoc';
+
+const pagePath = new URL('../../../../docs/reference/typescript-api.md', import.meta.url);
+const introduction = `<!-- Generated from doc comments. Run 'npm run docs' in src/OrleansPbft.TypeScript. -->
+
+These are the exports of the npm package \`orleanspbft\`. [Sign calls in TypeScript](../guides/typescript.md) shows how to use them. In the signatures, \`Bytes\` is \`Uint8Array<ArrayBuffer>\`.`;
+
+// The levels of TypeDoc's headings.
+const exportLevel = 3;
+const memberLevel = 5;
+
+/** Headings that only group members. */
+const groupHeading = /^#{4,} (Constructors|Properties|Accessors|Methods|Get Signature|Type Declaration)\n\n/gm;
+/** Sections of one paragraph that repeat the signature or the class hierarchy. */
+const repetition = /^#{4,} (Overrides|Inherited from|Implementation of)\n\n.+\n\n/gm;
+/** A table of type parameters that has no descriptions. */
+const bareTypeParameters = /^#{4,} Type Parameters\n\n\| Type Parameter \|\n(.+\n)+\n/gm;
+const htmlAnchor = /<a id="([^"]+)"><\/a> ?/g;
+
+const page = toManualPage(await runTypeDoc());
+if (!process.argv.includes('--check')) writeFileSync(pagePath, page);
+else if (readFileSync(pagePath, 'utf8') !== page) fail("The page typescript-api.md is stale. Run 'npm run docs'.");
+
+async function runTypeDoc(): Promise<string> {
+  const typeDoc = await Application.bootstrapWithPlugins(); // reads typedoc.json
+  const project = (await typeDoc.convert()) ?? fail('The package does not compile.');
+  typeDoc.validate(project);
+  await typeDoc.generateOutputs(project);
+  if (typeDoc.logger.hasErrors() || typeDoc.logger.hasWarnings()) fail('Repair the doc comments that are named above.');
+  return readFileSync(join(typeDoc.options.getValue('out'), 'README.md'), 'utf8');
+}
+
+/**
+ * TypeDoc repeats headings such as "Returns", and links to HTML anchors. A page of the manual has unique headings, and
+ * links only to headings. So only exports and their methods keep a heading, and each link leads to one of those.
+ */
+function toManualPage(markdown: string): string {
+  const headingOfAnchor = new Map<string, string>();
+  const titles = new Set<string>();
+  const paragraphs: string[] = [];
+  let exportName = '';
+  let title = '';
+  let anchorOfNextHeading: string | undefined;
+
+  const shortened = markdown.replace(groupHeading, '').replace(repetition, '').replace(bareTypeParameters, '');
+  for (const paragraph of shortened.split('\n\n')) {
+    const anchors = [...paragraph.matchAll(htmlAnchor)].map(([, id = '']) => id);
+    const text = paragraph.replace(htmlAnchor, '').trim();
+    if (text === '' || text === '***') {
+      anchorOfNextHeading = anchors[0];
+      continue;
+    }
+
+    const [, hashes = '', name = ''] = /^(#+) (?:`abstract` )?(.+)$/.exec(text) ?? [];
+    if (hashes.length === exportLevel) {
+      exportName = name;
+      title = titles.has(name) ? `${name} (type)` : name; // a value and a type can share a name
+      titles.add(title);
+      paragraphs.push(`### ${title}`);
+    } else if (hashes.length === memberLevel && anchorOfNextHeading) {
+      title = name === 'Constructor' ? `new ${exportName}()` : `${exportName}.${name}`;
+      paragraphs.push(`#### ${title}`);
+    } else if (hashes.length > exportLevel) {
+      paragraphs.push(`**${name}:**`);
+    } else {
+      paragraphs.push(hashes.length === 1 ? `${text}\n\n${introduction}` : text);
+    }
+    for (const anchor of [anchorOfNextHeading, ...anchors]) if (anchor) headingOfAnchor.set(anchor, title);
+    anchorOfNextHeading = undefined;
+  }
+
+  return `${paragraphs.join('\n\n')}\n`
+    .replace(/(?<=^\*\*(?:Returns|Throws):\*\*)\n\n/gm, ' ')
+    .replace(/ +$/gm, '')
+    .replace(/\]\(#([^)]+)\)/g, (_, anchor: string) => {
+      const heading = headingOfAnchor.get(anchor) ?? fail(`The link to #${anchor} has no heading.`);
+      return `](#${toAnchor(heading)})`;
+    });
+}
+
+/** Returns the anchor that GitHub and DocFX make from a heading. */
+function toAnchor(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replace(/[^\w -]/g, '')
+    .replaceAll(' ', '-');
+}
+
+function fail(message: string): never {
+  console.error(message);
+  process.exit(1);
+}

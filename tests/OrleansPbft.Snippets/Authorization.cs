@@ -1,0 +1,51 @@
+// The code of docs/guides/authorization.md.
+using Microsoft.AspNetCore.Authorization;
+using OrleansPbft;
+
+namespace Snippets.Authorization;
+
+public interface IDeed : IReplicatedGrain, IGrainWithStringKey
+{
+    [Authorize(Roles = "registrar")]
+    Task Issue(string owner);
+
+    [Authorize]
+    Task Sell(string buyer);
+}
+
+public sealed class Deed : ReplicatedGrain, IDeed
+{
+    private string? _owner;
+
+    public Task Issue(string owner)
+    {
+        if (_owner is not null)
+            throw new InvalidOperationException($"{Key} has an owner.");
+        _owner = owner;
+        return Task.CompletedTask;
+    }
+
+    public Task Sell(string buyer)
+    {
+        if (CallerName != _owner)
+            throw new UnauthorizedAccessException($"Only the owner can sell {Key}.");
+        _owner = buyer;
+        return Task.CompletedTask;
+    }
+}
+
+public interface ILoan : IReplicatedGrain, IGrainWithStringKey;
+
+public interface IVault : IReplicatedGrain, IGrainWithStringKey
+{
+    [Authorize(Roles = "teller"), AllowGrains(typeof(ILoan))] // a loan's reminder may call too
+    Task Withdraw(long cents);
+}
+
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey;
+
+[AllowRead(GrainData.Keys)] // every client
+[AllowRead(GrainData.State | GrainData.Events | GrainData.History, Roles = "auditor")]
+[AllowRead(GrainData.History, OwnerOnly = true)] // the client whose name is the grain's key
+[KeepHistory]
+public sealed class Account : ReplicatedGrain, IAccount { }

@@ -1,0 +1,46 @@
+// The code of docs/guides/clients.md.
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft;
+
+namespace Snippets.Clients;
+
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<long> Deposit(long cents);
+}
+
+public static class Examples
+{
+    public static async Task Connect()
+    {
+        var options = new PbftClientOptions { Endpoint = "http://127.0.0.1:5080", KeyFile = "me.pem" };
+        await using var client = await PbftClient.ConnectAsync(options);
+        var balance = await client.GetGrain<IAccount>("alice").Deposit(100);
+    }
+
+    public static async Task UseStore(PbftClient client)
+    {
+        var store = new KeyValueClient(client);
+        await store.PutAsync("greeting", "hello"u8.ToArray());
+        var answer = await store.GetAsync("greeting"); // answer.Result has Outcome, Version and Value
+    }
+
+    public static void Configure(WebApplicationBuilder builder)
+    {
+        builder.Services.AddPbftClient().Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
+    }
+
+    public static async Task Repeat(PbftClient client)
+    {
+        var account = client.GetGrain<IAccount>("alice").WithCallId("invoice-4711");
+        try
+        {
+            await account.Deposit(100);
+        }
+        catch (PbftException failure) when (failure.MayHaveExecuted)
+        {
+            await account.Deposit(100); // has the same id, so the money is deposited only once
+        }
+    }
+}

@@ -1,0 +1,31 @@
+// The code of docs/guides/domains.md.
+using Microsoft.AspNetCore.Authorization;
+using OrleansPbft;
+
+namespace Snippets.Domains;
+
+public interface IPayment : IReplicatedGrain, IGrainWithStringKey
+{
+    Task<bool> Approve();
+}
+
+public sealed class Payment : ReplicatedGrain, IPayment
+{
+    private readonly HashSet<string> _approvers = [];
+
+    [Authorize(Roles = "treasurer")]
+    public Task<bool> Approve()
+    {
+        _approvers.Add(CallerDomain!);
+        return Task.FromResult(_approvers.Count >= 2);
+    }
+}
+
+public static class Examples
+{
+    public static async Task Enroll(PbftClient authority)
+    {
+        KeyConsent consent = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "bank"); // Ada
+        await authority.EnrollAsync(consent, "ada@bank", ["teller"]); // her bank
+    }
+}

@@ -1,0 +1,70 @@
+// The code of docs/guides/from-orleans.md.
+using Microsoft.Extensions.Hosting;
+using Orleans.Concurrency;
+using OrleansPbft;
+
+namespace Snippets.FromOrleans.Before
+{
+    public interface IStock : IGrainWithStringKey
+    {
+        Task<int> Add(int count);
+        Task<int> Count();
+    }
+
+    [GenerateSerializer]
+    public sealed class StockState
+    {
+        [Id(0)]
+        public int Count { get; set; }
+
+        [Id(1)]
+        public DateTime Changed { get; set; }
+    }
+
+    public sealed class Stock([PersistentState("stock")] IPersistentState<StockState> stock) : Grain, IStock
+    {
+        public async Task<int> Add(int count)
+        {
+            stock.State.Count += count;
+            stock.State.Changed = DateTime.Now;
+            await stock.WriteStateAsync();
+            return stock.State.Count;
+        }
+
+        public Task<int> Count() => Task.FromResult(stock.State.Count);
+    }
+}
+
+namespace Snippets.FromOrleans.After
+{
+    using StockState = Before.StockState;
+
+    public interface IStock : IReplicatedGrain, IGrainWithStringKey // 1. the marker interface
+    {
+        Task<int> Add(int count);
+
+        [ReadOnly]
+        Task<int> Count(); // 2. optional: read without ordering
+    }
+
+    public sealed class Stock([PersistentState("stock")] IPersistentState<StockState> stock) : ReplicatedGrain, IStock // 3. the base class
+    {
+        public async Task<int> Add(int count)
+        {
+            stock.State.Count += count;
+            stock.State.Changed = DateTime.UtcNow; // 4. the build refuses the machine's clock
+            await stock.WriteStateAsync();
+            return stock.State.Count;
+        }
+
+        public Task<int> Count() => Task.FromResult(stock.State.Count);
+    }
+
+    public static class Usage
+    {
+        public static void Configure(HostApplicationBuilder builder)
+        {
+            builder.Services.AddPbftSerializer();
+        }
+    }
+}

@@ -1,0 +1,71 @@
+// The code of docs/guides/signed-calls.md.
+using System.Security.Cryptography;
+using System.Text.Json;
+using Microsoft.AspNetCore.Builder;
+using OrleansPbft;
+
+namespace Snippets.SignedCalls;
+
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Withdraw(long cents);
+}
+
+public static class Examples
+{
+    public static async Task Call(HttpClient http)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256); // or a key in a smart card
+        var trusted = await ClusterInfo.LoadAsync("cluster.json"); // not from the relay
+        var ada = new SigningClient(key, trusted, new HttpCallRelay(http, new("https://bank.example/relay")));
+        KeyConsent consent = ada.CreateConsent("bank"); // send this to the bank
+
+        // Once the bank has enrolled the key:
+        await ada.GetGrain<IAccount>("ada@bank").Withdraw(100);
+    }
+
+    public static async Task Grant(PbftClient authority, ClientId serverId)
+    {
+        await authority.AllowUsersAsync(serverId, new UserGrant("bank", []));
+    }
+
+    public static void MapRelay(WebApplication app)
+    {
+        app.MapPbftRelay("/relay");
+    }
+
+    public static void MapRelayWithCors(WebApplication app)
+    {
+        app.MapPbftRelay("/relay")
+            .RequireCors(cors => cors.WithOrigins("https://app.example").AllowAnyHeader().AllowAnyMethod());
+    }
+
+    public static async Task Enroll(PbftClient authority, KeyConsent consent)
+    {
+        await authority.EnrollUserAsync(consent, "ada@bank", []);
+    }
+
+    public static async Task Resend(SigningClient ada)
+    {
+        try
+        {
+            await ada.GetGrain<IAccount>("ada@bank").Withdraw(100);
+        }
+        catch (PbftOutcomeUnknownException unknown)
+        {
+            await ada.ResendAsync(unknown.Token); // throws again while the outcome stays unknown
+        }
+    }
+
+    public static void Count(
+        string text,
+        ClusterInfo trusted,
+        Dictionary<(ClientId, string, DateTimeOffset), JsonElement> payments
+    )
+    {
+        VerifiedReceipt proven = Receipt.Verify(text, trusted);
+        var call = proven.Entry.Call?.SignedCall;
+        if (call is { Outcome: SignedCallOutcome.Returned, Grain: "Account", Method: "Pay" })
+            payments[(call.Signer, call.Id, call.Time)] = call.Arguments;
+    }
+}
