@@ -65,6 +65,19 @@ internal sealed class GrainTarget : ITarget
 
     private readonly RowCache _cache = new(StateSnapshot.Empty([""], new MemoryStateStorage()), table: 0, maxBytes: 0);
 
+    /// <summary>
+    /// The exported schema of <see cref="Sink"/>, with its event. Each replica begins with it, because the first call
+    /// and the first event of a class record the schema, at a cost that does not depend on the input.
+    /// </summary>
+    private readonly string _schema;
+
+    public GrainTarget()
+    {
+        var replica = new TestReplica(_classes);
+        Assert.True(Run(replica, Expand("Names \"Sink/2\""u8.ToArray()), sequence: 1));
+        _schema = replica.Export().Split('\n').Single(static line => line.Contains(SchemaStore.Prefix));
+    }
+
     public AllocationLimit Limit => new(Fixed: 256 << 10, PerByte: 1024);
 
     public IEnumerable<string> Tokens =>
@@ -100,9 +113,12 @@ internal sealed class GrainTarget : ITarget
     public TestCase Prepare(byte[] input)
     {
         var replica = new TestReplica(_classes);
+        var first = """{"grain":"","key":"","call":"WhoAmI","args":[]}"""u8.ToArray();
+        replica.Run(new(first, Client: 0, Microseconds: 0, Sequence: 0, Import: _schema));
+        Run(replica, first, sequence: 1); // a replica's first ordered call looks for outdated schemas
         var calls = Repair.Split(input, "\n"u8).Take(MaxCalls).Select(Expand).ToList();
         return new(calls.Sum(static call => call.Length), () =>
-            calls.Select((call, i) => Run(replica, call, i + 1)).Min()
+            calls.Select((call, i) => Run(replica, call, i + 2)).Min()
         );
     }
 
