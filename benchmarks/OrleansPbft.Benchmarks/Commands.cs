@@ -182,7 +182,7 @@ internal static partial class Commands
             Define("compare", "A federation of four, compared with the baseline.", [compare], parsed =>
                 StorageReport.CompareAsync(parsed.GetRequiredValue(compare))
             ),
-            Define("scale", "One replica with a growing state. Draws docs/images/storage.svg.", [scale], parsed =>
+            Define("scale", "One replica with a growing state.", [scale], parsed =>
                 StorageReport.ScaleAsync(parsed.GetRequiredValue(scale))
             ),
             Define("queue", "A queue whose first million entries were deleted.", [], _ => QueueReport.CompareAsync()),

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text.Json;
 using ScottPlot;
 using ScottPlot.TickGenerators;
-using SkiaSharp;
 
 namespace OrleansPbft.Benchmarks;
 
@@ -98,27 +97,6 @@ internal static class Plots
             line.LegendText = name;
             line.LinePattern = pattern;
         }
-    }
-
-    /// <summary>Draws one panel for each figure, against the number of entries in the state.</summary>
-    public static void DrawGrowth(string path, long[] sizes, (string Title, double[] Values)[] figures)
-    {
-        var millions = Array.ConvertAll(sizes, static size => Math.Log10(size / 1e6));
-        var panels = new Multiplot();
-        panels.AddPlots(figures.Length);
-        panels.Layout = new ScottPlot.MultiplotLayouts.Grid(rows: (figures.Length + 1) / 2, columns: 2);
-        foreach (var (plot, (title, values)) in panels.GetPlots().Zip(figures))
-        {
-            plot.Title(title);
-            plot.XLabel("million entries");
-            plot.Axes.Bottom.TickGenerator = LogarithmicTicks();
-            plot.Add.Scatter(millions, values, Blue);
-            plot.Axes.SetLimitsY(0, 1.1 * values.Max());
-        }
-
-        using var file = File.Create(path);
-        using var canvas = SKSvgCanvas.Create(new SKRect(0, 0, 900, 600), file); // a Multiplot has no SaveSvg
-        panels.Render(canvas, new PixelRect(900, 600));
     }
 
     /// <summary>

@@ -124,13 +124,14 @@ internal static class StorageReport
     }
 
     /// <summary>
-    /// Grows the state of one replica, and plots memory, restart time and throughput against its size.
+    /// Grows the state of one replica, and prints memory, restart time and throughput at each size.
     /// </summary>
     public static async Task ScaleAsync(long[] sizes)
     {
         using var federation = new MeasuredCluster(Checkout.Current, 1, 7600) { HasOrderedKeys = true };
         await federation.StartAsync("--option", "MaxStateMiB=65536");
-        var (series, points) = (new Series(federation), new List<(Point Point, double Reads)>());
+        var series = new Series(federation);
+        Point? first = null;
         foreach (var size in sizes)
         {
             await series.FillAsync(size, callers: 4, inBulk: true);
@@ -142,26 +143,13 @@ internal static class StorageReport
 
             var reads = (await federation.Load.RunAsync(Workload.Get(Callers, size, Seconds))).Rate;
             var point = series.Summarize();
-            points.Add((point, reads));
+            first ??= point;
             Console.WriteLine(
                 Invariant(
-                    $"{size:N0} entries: {point.Memory:N0} MiB of memory, {federation.Disk:N0} MiB of disk, restart {point.Restart:N1} s ({point.Restart / points[0].Point.Restart:N2} times the first), {reads:N0} reads and {point.Writes:N0} overwrites a second"
+                    $"{size:N0} entries: {point.Memory:N0} MiB of memory, {federation.Disk:N0} MiB of disk, restart {point.Restart:N1} s ({point.Restart / first.Restart:N2} times the first), {reads:N0} reads and {point.Writes:N0} overwrites a second"
                 )
             );
-            Draw(points);
         }
-    }
-
-    private static void Draw(List<(Point Point, double Reads)> points)
-    {
-        (string Title, double[] Values)[] panels =
-        [
-            ("peak memory, MiB", [.. points.Select(static row => row.Point.Memory)]),
-            ("restart after a kill, s", [.. points.Select(static row => row.Point.Restart)]),
-            ("random reads, 1,000 a second", [.. points.Select(static row => row.Reads / 1000)]),
-            ("random overwrites, 1,000 a second", [.. points.Select(static row => row.Point.Writes / 1000)]),
-        ];
-        Plots.DrawGrowth("docs/images/storage.svg", [.. points.Select(static row => row.Point.Size)], panels);
     }
 
     /// <summary>
