@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
-using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -358,19 +357,13 @@ public sealed class FrozenTests : IDisposable
     [Fact]
     public void Each_version_of_the_formats_has_its_files()
     {
-        var version = typeof(FormatVersions).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!;
-        Assert.SkipWhen(
-            version.InformationalVersion.StartsWith("1.0.0-", StringComparison.Ordinal)
-                && !Repository.FrozenReleases.Any(),
-            FrozenFiles.NoRelease
-        );
-
         Assert.Equal(
             Enumerable.Range(1, FormatVersions.Newest),
             Repository
                 .FrozenReleases.Select(static release =>
                     ClusterFile.Load(PathOf(release, "cluster.json")).Current.Options.FormatVersion
                 )
+                .Distinct()
                 .Order()
         );
     }

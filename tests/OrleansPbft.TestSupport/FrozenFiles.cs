@@ -7,14 +7,8 @@ namespace OrleansPbft.Tests;
 /// <summary>Lists, unpacks and compares the directories in tests/frozen.</summary>
 internal static class FrozenFiles
 {
-    public const string NoRelease =
-        "No release is frozen yet. 'eng/freeze --trial' runs the tests of releases on the files of this build.";
-
-    /// <summary>The folders of the releases under test, or one skipped row if there are none.</summary>
-    public static TheoryData<string> Releases =>
-        Repository.FrozenUnderTest.Any()
-            ? [.. Repository.FrozenUnderTest]
-            : [new TheoryDataRow<string>("") { Skip = NoRelease }];
+    /// <inheritdoc cref="Repository.FrozenUnderTest"/>
+    public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
 
     /// <inheritdoc cref="Repository.FrozenCandidates"/>
     public static TheoryData<string> Candidates => [.. Repository.FrozenCandidates];

@@ -5,16 +5,16 @@ internal static class Repository
 {
     public static string Root { get; } = Find();
 
-    /// <summary>The folders of earlier release candidates. Only their exports and receipts stay readable.</summary>
+    /// <summary>The folders of release candidates with older formats. Only their exports and receipts stay readable.</summary>
     public static string[] FrozenCandidates => [Path.Combine(Frozen, "1.0.0-rc.1"), Path.Combine(Frozen, "1.0.0-rc.2")];
 
-    /// <summary>The folder of each release that this build must stay compatible with.</summary>
+    /// <summary>The folder of each release whose files this build must read, execute and serve.</summary>
     public static IEnumerable<string> FrozenReleases =>
         Directory.GetDirectories(Frozen, "1.*").Except(FrozenCandidates);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all
-    /// releases. There may be none before 1.0.0, and those tests are then reported as skipped.
+    /// releases.
     /// </summary>
     public static IEnumerable<string> FrozenUnderTest => Freezing is null ? FrozenReleases : [Freezing];
 
@@ -32,7 +32,15 @@ internal static class Repository
                     .EnumerateDirectories(folder)
                     .Where(static child =>
                         Path.GetFileName(child)
-                            is not (".git" or "artifacts" or "bin" or "obj" or "node_modules" or "StrykerOutput")
+                            is not (
+                                ".git"
+                                or "artifacts"
+                                or "bin"
+                                or "dist"
+                                or "obj"
+                                or "node_modules"
+                                or "StrykerOutput"
+                            )
                     )
                     .SelectMany(child => FilesBelow(child, pattern))
             );
