@@ -32,6 +32,7 @@ internal static class AssemblyWeaver
                 AssemblyResolver = references,
                 ReadSymbols = true,
                 SymbolReaderProvider = new DefaultSymbolReaderProvider(throwIfNoSymbol: false),
+                ThrowIfSymbolsAreNotMatching = false, // a build without symbols leaves those of an earlier build
             }
         );
         var types = new TypeHierarchy(module);

@@ -20,6 +20,16 @@ public sealed class LibraryTests : IDisposable
 
     public void Dispose() => _project.Dispose();
 
+    [Fact]
+    public void A_library_without_symbols_is_woven_beside_those_of_an_earlier_build()
+    {
+        using var project = new TestProject { HasSymbols = false };
+
+        project.AddLibrary(Library, isWoven: true);
+
+        Assert.Empty(project.Check(TestProject.Grain("_ = Helper.Sum(number);")));
+    }
+
     [Theory]
     [Trait("Category", "Long")]
     [InlineData("new Order(text, number).Tax", null)]

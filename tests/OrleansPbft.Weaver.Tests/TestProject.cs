@@ -36,6 +36,9 @@ internal sealed partial class TestProject : IDisposable
     /// <summary>Release gives other code than Debug, above all for variables and async methods.</summary>
     public OptimizationLevel Optimization { get; set; }
 
+    /// <summary>False to compile without symbols, beside a .pdb file that an earlier build has left.</summary>
+    public bool HasSymbols { get; init; } = true;
+
     /// <summary>A grain with these statements in its method Run, and with these members.</summary>
     public static string Grain(string statements, string members = "") =>
         $$"""
@@ -113,7 +116,18 @@ internal sealed partial class TestProject : IDisposable
             new(OutputKind.DynamicallyLinkedLibrary, optimizationLevel: Optimization)
         );
         using var stream = File.Create(assembly);
-        var result = compilation.Emit(stream, options: new(debugInformationFormat: DebugInformationFormat.Embedded));
+        if (!HasSymbols)
+        {
+            using var stale = File.Create(Path.ChangeExtension(assembly, "pdb"));
+            compilation.Emit(
+                Stream.Null,
+                stale,
+                options: new(debugInformationFormat: DebugInformationFormat.PortablePdb)
+            );
+        }
+
+        var format = HasSymbols ? DebugInformationFormat.Embedded : DebugInformationFormat.PortablePdb;
+        var result = compilation.Emit(stream, options: new(debugInformationFormat: format));
         Assert.True(
             result.Success,
             string.Join('\n', result.Diagnostics.Where(static problem => problem.Severity == DiagnosticSeverity.Error))
