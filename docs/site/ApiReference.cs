@@ -86,14 +86,16 @@ internal sealed partial class ApiReference
     private static string Link(Pages pages, Match command)
     {
         var section = command.Groups["section"] is { Success: true } group ? $"#{group}" : "";
-        return $"[{command}](../{pages.FindInManual(command.Groups["page"].Value)}{section})";
+        return $"<a href=../{pages.FindInManual(command.Groups["page"].Value)}{section}>{command}</a>"; // quotes could end YAML's string
     }
 
     private static IEnumerable<IMemberDefinition> GetVisibleMembers(TypeDefinition type)
     {
         IMemberDefinition[] members =
         [
-            .. type.Fields.Where(static field => (field.IsPublic || field.IsFamily) && !field.IsSpecialName),
+            .. type.Fields.Where(static field =>
+                (field.IsPublic || field.IsFamily || field.IsFamilyOrAssembly) && !field.IsSpecialName
+            ),
             .. type.Methods.Where(static method => IsVisible(method) && method.SemanticsAttributes == 0),
             .. type.Properties.Where(static property => IsVisible(property.GetMethod ?? property.SetMethod)),
             .. type.Events.Where(static @event => IsVisible(@event.AddMethod)),

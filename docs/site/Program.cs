@@ -25,6 +25,7 @@ try
     api.LinkToManual(pages);
     Console.WriteLine("Building the site.");
     site.RunDocfx("build");
+    SearchIndex.SeparateNames(site);
     var members = api.CheckCompleteness();
     Console.WriteLine($"The site is in {site.Html}, with {pages.Count} pages and {members} public types and members.");
 
