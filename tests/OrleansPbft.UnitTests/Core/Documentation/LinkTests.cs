@@ -131,7 +131,7 @@ public sealed partial class LinkTests
     [GeneratedRegex(@"\bdocs/[\w/-]+\.md(?:#[\w-]+)?")]
     private static partial Regex DocumentPath();
 
-    [GeneratedRegex(@"\bpbft docs (?<page>[a-z][a-z-]*)(?: (?<section>[a-z\d-]+))?(?=['`<""])")]
+    [GeneratedRegex(@"\bpbft docs (?<page>[a-z][a-z-]*)(?:(?:\.md)?[ #](?<section>[a-z\d-]+))?(?=['`<"".])")]
     private static partial Regex DocsCommand();
 
     [GeneratedRegex(@"^#+ (?<text>[^\r\n]+)", RegexOptions.Multiline)]

@@ -6,14 +6,15 @@ namespace OrleansPbft.Core.Tests;
 /// <summary>Each block of C# in the README, a tutorial, a guide or a concept is part of a file that is compiled.</summary>
 public sealed partial class SnippetTests
 {
-    private static readonly string[] Compiled =
+    private static readonly string[] Sources =
     [
         .. Find("tests/OrleansPbft.Snippets", "*.cs")
             .Concat(Find("samples", "*.cs"))
             .Concat(Find("eng/packages", "*.cs"))
             .Concat(Find("tests", "*GuideTests.cs"))
-            .Select(static file => Normalize(File.ReadAllText(file))),
+            .Select(File.ReadAllText),
     ];
+    private static readonly string[] Compiled = Array.ConvertAll(Sources, Normalize);
 
     [Fact]
     public void All_code_of_the_manual_is_compiled()
@@ -40,14 +41,21 @@ public sealed partial class SnippetTests
     [Theory]
     [InlineData("using OrleansPbft;\n\nreturn PbftHost.Run( args );", true)]
     [InlineData("return PbftHost.Start(args);", false)]
-    public void Only_white_space_and_usings_may_differ(string code, bool isCompiled) =>
+    [InlineData("using Orleans.Pbft;\n\nreturn PbftHost.Run(args);", false)]
+    public void Only_white_space_and_the_place_of_usings_may_differ(string code, bool isCompiled) =>
         Assert.Equal(isCompiled, IsCompiled(code));
 
     private static bool IsCompiled(string code)
     {
         var block = Normalize(code);
-        return Compiled.Any(file => file.Contains(block, StringComparison.Ordinal));
+        return Compiled.Any(file => file.Contains(block, StringComparison.Ordinal))
+            && Using().Matches(code).All(static line => IsNamespace(line.Groups["name"].Value));
     }
+
+    /// <summary>True if compiled code uses the namespace, or if a tutorial has the reader declare it.</summary>
+    private static bool IsNamespace(string name) =>
+        Sources.Any(file => file.Contains($"using {name};", StringComparison.Ordinal))
+        || Find("docs/tutorials", "*.md").Any(page => File.ReadLines(page).Contains($"namespace {name};"));
 
     /// <summary>Removes what the formatter changes, and the lines that a file has only once for all its blocks.</summary>
     private static string Normalize(string code) => Ignored().Replace(Directive().Replace(code, ""), "");
@@ -55,11 +63,14 @@ public sealed partial class SnippetTests
     private static IEnumerable<string> Find(string folder, string pattern) =>
         Repository.FilesBelow(Path.Combine(Repository.Root, folder), pattern);
 
-    [GeneratedRegex("^ *```csharp\n(?<code>.*?)^ *```", RegexOptions.Multiline | RegexOptions.Singleline)]
+    [GeneratedRegex("^ *```(csharp|cs|c#)\n(?<code>.*?)^ *```", RegexOptions.Multiline | RegexOptions.Singleline)]
     private static partial Regex Block();
 
     [GeneratedRegex(@"^ *(using|namespace) [\w.]+;.*", RegexOptions.Multiline)]
     private static partial Regex Directive();
+
+    [GeneratedRegex(@"^ *using (?<name>[\w.]+);", RegexOptions.Multiline)]
+    private static partial Regex Using();
 
     [GeneratedRegex(@"\s|,(?=\s*[\]}])")]
     private static partial Regex Ignored();
