@@ -94,8 +94,18 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
             {
                 var output = await RunAsync(run, parse, cancellationToken);
                 output = await Receipt.CompleteAsync(output, parse, cancellationToken);
-                await output.WriteAsync(io, Options.IsJson(parse));
-                return output.ExitCode;
+                try
+                {
+                    await output.WriteAsync(io, Options.IsJson(parse));
+                    return output.ExitCode;
+                }
+                catch (IOException failure) // for example, the output is redirected to a full disk
+                {
+                    await io.Errors.WriteLineAsync(
+                        $"The command has run, but its output cannot be written: {failure.Message}"
+                    );
+                    return ExitCode.Failure;
+                }
             }
         );
         return command;

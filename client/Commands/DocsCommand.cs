@@ -45,7 +45,8 @@ internal static class DocsCommand
         var name = Path.GetFileNameWithoutExtension(link[0]);
         var page = Manual.Pages.FirstOrDefault(page => page.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
             ?? throw new UsageException(
-                $"The manual has no page '{name}'.{Spelling.Question(name, PageNames)} 'pbft docs' lists the pages."
+                $"The console has no page '{name}'.{Spelling.Question(name, PageNames)} 'pbft docs' lists its pages. "
+                    + "Decision records, samples and the contributors' pages are only on the site and in the repository."
             );
         section ??= link.ElementAtOrDefault(1);
         var text = section is null ? page.Read() : ReadSection(page, section);

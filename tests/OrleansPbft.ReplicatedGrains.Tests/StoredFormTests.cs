@@ -132,6 +132,25 @@ public sealed class StoredFormTests
         );
 
     [Fact]
+    public void The_example_in_the_error_about_a_time_or_a_Guid_is_valid()
+    {
+        Check<Guid>();
+        Check<TimeSpan>();
+        Check<DateOnly>();
+        Check<TimeOnly>();
+        Check<DateTime>();
+        Check<DateTimeOffset>();
+
+        static void Check<T>()
+        {
+            var codec = (ScalarCodec<T>)Codecs.Of<T>();
+            var message = Assert.ThrowsAny<Exception>(() => codec.Parse(Reader, "soon")).Message;
+            var example = message.Split(' ')[^1].TrimEnd('.');
+            Assert.Equal(example, codec.Format(codec.Parse(Reader, example)));
+        }
+    }
+
+    [Fact]
     public void A_value_that_is_nested_too_deeply_is_neither_written_nor_read()
     {
         var deepest = Enumerable.Range(1, 26).Aggregate(new Link(null), static (inner, _) => new(inner));

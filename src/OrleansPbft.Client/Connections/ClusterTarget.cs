@@ -136,5 +136,11 @@ internal sealed record ClusterTarget
         return newest;
     }
 
-    public ClusterFile LoadFile() => ClusterFile.LoadOwn(ClusterPath);
+    public ClusterFile LoadFile() =>
+        File.Exists(ClusterPath)
+            ? ClusterFile.LoadOwn(ClusterPath)
+            : throw new FileNotFoundException(
+                $"There is no {Path.GetFullPath(ClusterPath)}. Name the folder of a client or a member, such as cluster/client.",
+                ClusterPath
+            );
 }

@@ -51,7 +51,8 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
             var problems = _replicas.Select(static replica => replica.Problem).OfType<string>().ToArray();
             return problems.Length == 0
                 ? null
-                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_weakQuorum} are needed. {string.Join(' ', problems)}";
+                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_weakQuorum} are needed. {string.Join(' ', problems)} "
+                    + "The members' operators find the cause with 'pbft doctor', or on one machine with 'pbft cluster list'.";
         }
     }
 

@@ -317,7 +317,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 $"{Name} belongs to another cluster than {_membership.ClusterId}. Compare the cluster.json files of both. A recovered cluster has a new one.",
             HttpStatusCode.Gone =>
                 $"{Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
-            HttpStatusCode.ServiceUnavailable => $"{Name} accepts no more connections now.",
+            HttpStatusCode.ServiceUnavailable => $"{Name} is inactive or stopping, or has too many connections.",
             HttpStatusCode.BadRequest => DescribeOtherProtocol(),
             0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",

@@ -62,7 +62,11 @@ internal abstract class Codec(Type type)
     /// <inheritdoc cref="Codec{T}.Matches"/>
     public abstract bool MatchesObject(object? snapshot, object? value);
 
-    protected CodecException Mismatch() => new($"is not a valid {TypeNames.Describe(Type)}.");
+    /// <summary>A valid text for error messages; null if the type's name says enough.</summary>
+    protected virtual string? Example => null;
+
+    protected CodecException Mismatch() =>
+        new($"is not a valid {TypeNames.Describe(Type)}{(Example is null ? "" : $", such as {Example}")}.");
 
     protected CodecException Changed() => new($"would be changed by the type {TypeNames.Describe(Type)}.");
 

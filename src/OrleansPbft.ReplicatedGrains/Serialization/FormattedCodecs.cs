@@ -9,10 +9,12 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A Guid or a time as a short string. Reading accepts the spellings that System.Text.Json accepts.</summary>
 /// <param name="format">The standard format of .NET in which a value is written.</param>
-internal abstract class FormattedCodec<T>(string format) : ScalarCodec<T>
+internal abstract class FormattedCodec<T>(string format, string example) : ScalarCodec<T>
     where T : struct, IUtf8SpanFormattable
 {
     private readonly JsonConverter<T> _converter = (JsonConverter<T>)ServiceJson.Options.GetConverter(typeof(T));
+
+    protected sealed override string Example => example;
 
     public override T Copy(ref ValueCopier copier, T value) => value;
 
@@ -78,19 +80,19 @@ internal abstract class FormattedCodec<T>(string format) : ScalarCodec<T>
     }
 }
 
-internal sealed class GuidCodec() : FormattedCodec<Guid>("D");
+internal sealed class GuidCodec() : FormattedCodec<Guid>("D", "0f8fad5b-d9cb-469f-a165-70867728950e");
 
-internal sealed class TimeSpanCodec() : FormattedCodec<TimeSpan>("c");
+internal sealed class TimeSpanCodec() : FormattedCodec<TimeSpan>("c", "00:00:20 or, with days, 2.12:00:00");
 
-internal sealed class DateOnlyCodec() : FormattedCodec<DateOnly>("O");
+internal sealed class DateOnlyCodec() : FormattedCodec<DateOnly>("O", "2030-01-02");
 
-internal sealed class TimeOnlyCodec() : FormattedCodec<TimeOnly>("O")
+internal sealed class TimeOnlyCodec() : FormattedCodec<TimeOnly>("O", "03:04:05")
 {
     protected override Span<byte> Print(TimeOnly value, Span<byte> room) =>
         base.Print(value, room)[..^(value.Ticks % TimeSpan.TicksPerSecond == 0 ? ".0000000".Length : 0)];
 }
 
-internal sealed class DateTimeOffsetCodec() : FormattedCodec<DateTimeOffset>("O")
+internal sealed class DateTimeOffsetCodec() : FormattedCodec<DateTimeOffset>("O", "2030-01-02T03:04:05+01:00")
 {
     public override bool Matches(DateTimeOffset snapshot, DateTimeOffset value) => snapshot.EqualsExact(value);
 
@@ -98,7 +100,7 @@ internal sealed class DateTimeOffsetCodec() : FormattedCodec<DateTimeOffset>("O"
 }
 
 /// <summary>UTC, or a time without a zone. A local time would depend on the machine.</summary>
-internal sealed class DateTimeCodec() : FormattedCodec<DateTime>("O")
+internal sealed class DateTimeCodec() : FormattedCodec<DateTime>("O", "2030-01-02T03:04:05Z")
 {
     public override DateTime Copy(ref ValueCopier copier, DateTime value) =>
         value.Kind == DateTimeKind.Local ? copier.GiveUp<DateTime>() : value;

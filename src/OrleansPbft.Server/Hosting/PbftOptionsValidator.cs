@@ -29,6 +29,11 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
         Require(
             chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
             $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
+                + (
+                    chosen.Contains(GrainCall.Service) && !services.Names.Contains(GrainCall.Service)
+                        ? " This program has no replicated grains. Start the silo that has them, as in: pbft cluster start FOLDER -- dotnet YOUR-SILO.dll"
+                        : ""
+                )
         );
         Require(
             !chosen.Contains(ILedger.ServiceName),

@@ -27,6 +27,7 @@ public sealed class ClientKeyTests : IDisposable
 
         Assert.Equal(client.Id.ToString(), id.Output.Trim());
         Assert.Equal(ExitCode.Done, put.ExitCode);
+        Assert.Contains("it now has a new key", put.Errors, StringComparison.Ordinal);
         using var key = KeyFile.Load(second);
 
         // At the prompt, a line can name another key than the line before.

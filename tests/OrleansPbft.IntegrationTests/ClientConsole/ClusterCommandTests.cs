@@ -135,6 +135,26 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
     [Fact]
     [Trait("Category", "Long")]
+    public async Task A_silo_that_ends_for_an_upgrade_is_not_taken_for_a_wrong_build()
+    {
+        await StartAsync(Serve, "--replicas", "1");
+        await File.AppendAllLinesAsync(
+            Path.Join(Folder, "replica-0", "silo.log"),
+            [
+                "This silo runs no replica in epoch 1. It has another program than the agreed one",
+                "Epoch 1 has another program. This process ends with 3. Start the agreed build in its place",
+            ],
+            TestContext.Current.CancellationToken
+        );
+
+        var list = (await RunAsync("list")).Output;
+
+        Assert.Contains("stopping", list, StringComparison.Ordinal);
+        Assert.DoesNotContain("AGREED-BUILD", list, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
     public async Task A_relative_command_is_not_looked_up_beside_the_executable_that_starts_it()
     {
         // The supervisor's executable is dotnet, and the current directory has no such file.

@@ -55,4 +55,19 @@ public sealed class DocsCommandTests
         Assert.Equal(ExitCode.Usage, run.ExitCode);
         Assert.Contains(advice, run.Errors, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public async Task Output_that_cannot_be_written_fails_with_the_reason()
+    {
+        await using var errors = new StringWriter();
+        var io = new ConsoleIo(TextReader.Null, TextWriter.Null, errors)
+        {
+            OutputBytes = static () => throw new IOException("No space left on device"),
+        };
+
+        var exitCode = await ConsoleProgram.RunAsync(["docs", "console"], io, TestContext.Current.CancellationToken);
+
+        Assert.Equal(ExitCode.Failure, exitCode);
+        Assert.Contains("cannot be written: No space left on device", errors.ToString(), StringComparison.Ordinal);
+    }
 }

@@ -12,7 +12,7 @@ public sealed class LineCompleterTests
     [Theory]
     [InlineData("sta", "status")]
     [InlineData("he", "help")]
-    [InlineData("d", "delete demo doctor")]
+    [InlineData("d", "delete demo docs doctor")]
     [InlineData("help sta", "status")]
     [InlineData("help keys s", "show sign")]
     [InlineData("keys ", "allow assemble client consent id init list member remove show sign")]

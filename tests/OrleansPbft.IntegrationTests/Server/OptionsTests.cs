@@ -110,6 +110,14 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    public void A_silo_without_grains_says_which_program_a_cluster_with_grains_needs()
+    {
+        var refusal = Assert.Throws<OptionsValidationException>(() => Bind(new() { ["Pbft:Service"] = "Grains" }));
+
+        Assert.Contains("Start the silo that has them", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void All_problems_are_listed_at_once()
     {
         var refusal = Assert.Throws<OptionsValidationException>(() =>
