@@ -47,7 +47,15 @@ internal sealed class ConsoleProgram
         var program = new ConsoleProgram(new(session, io), arguments);
         if (!program.RunsOneCommand(arguments))
             program = new(new(session, io));
-        return await program.InvokeAsync(arguments, isLine: false, stop);
+        try
+        {
+            return await program.InvokeAsync(arguments, isLine: false, stop);
+        }
+        catch (IOException failure) // a command reports its own files, so this is the output, as on a full disk
+        {
+            await io.Errors.WriteLineAsync($"The command has run, but its output cannot be written: {failure.Message}");
+            return ExitCode.Failure;
+        }
     }
 
     /// <summary>

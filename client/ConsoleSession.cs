@@ -32,10 +32,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         if (_client is not null)
             return _client;
         var cluster = await target.DescribeAsync(cancellationToken);
-        var isNewKey = target.KeyPath is { } path && !File.Exists(path);
         var keys = KeysOf(target);
-        if (isNewKey && File.Exists(target.KeyPath))
-            await notices.WriteLineAsync($"There was no file {target.KeyPath}, so it now has a new key.");
         _connection = target.Connect(cluster, keys);
         if (_cluster is { } before && before != cluster.Id)
         {

@@ -14,7 +14,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
     private Task _notice = Task.CompletedTask;
     private CancellationTokenSource? _answering;
 
-    public GlobalOptions Options { get; } = new();
+    public GlobalOptions Options { get; } = new(io.Errors);
 
     public ReceiptOption Receipt { get; } = new();
 
@@ -94,18 +94,8 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
             {
                 var output = await RunAsync(run, parse, cancellationToken);
                 output = await Receipt.CompleteAsync(output, parse, cancellationToken);
-                try
-                {
-                    await output.WriteAsync(io, Options.IsJson(parse));
-                    return output.ExitCode;
-                }
-                catch (IOException failure) // for example, the output is redirected to a full disk
-                {
-                    await io.Errors.WriteLineAsync(
-                        $"The command has run, but its output cannot be written: {failure.Message}"
-                    );
-                    return ExitCode.Failure;
-                }
+                await output.WriteAsync(io, Options.IsJson(parse));
+                return output.ExitCode;
             }
         );
         return command;

@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>The options that every command has.</summary>
-internal sealed class GlobalOptions
+internal sealed class GlobalOptions(TextWriter notices)
 {
     private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
     private readonly Option<string?> _endpoint = Create<string?>(
@@ -49,7 +49,12 @@ internal sealed class GlobalOptions
 
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
-    public ClusterTarget TargetOf(ParseResult parse) => ClusterOf(parse) with { KeyPath = ValueOf(parse, _key) };
+    public ClusterTarget TargetOf(ParseResult parse) =>
+        ClusterOf(parse) with
+        {
+            KeyPath = ValueOf(parse, _key),
+            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it now has a new key."),
+        };
 
     private ClusterTarget ClusterOf(ParseResult parse)
     {

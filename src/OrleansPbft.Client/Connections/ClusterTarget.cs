@@ -25,6 +25,9 @@ internal sealed record ClusterTarget
     /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
     public string? KeyPath { get; init; }
 
+    /// <summary>Gets <see cref="KeyPath"/> when that file was created, which may be the result of a typing error.</summary>
+    public Action<string>? OnKeyCreated { get; init; }
+
     public string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 
     /// <summary>A short display name: the silo's host and port, or the folder.</summary>
@@ -89,10 +92,16 @@ internal sealed record ClusterTarget
     /// <exception cref="System.Security.Cryptography.CryptographicException">
     /// The key file can be read by others, or has no key.
     /// </exception>
-    public KeyPair CreateKeys() =>
-        KeyPath is not null ? KeyFile.LoadOrCreate(KeyPath)
-        : Folder is null ? KeyPair.Create()
-        : KeyFile.Load(Path.Combine(Folder, ConfigFolder.ClientKey));
+    public KeyPair CreateKeys()
+    {
+        if (KeyPath is null)
+            return Folder is null ? KeyPair.Create() : KeyFile.Load(FindInFolder(ConfigFolder.ClientKey));
+        var isNew = !File.Exists(KeyPath);
+        var keys = KeyFile.LoadOrCreate(KeyPath);
+        if (isNew)
+            OnKeyCreated?.Invoke(KeyPath);
+        return keys;
+    }
 
     /// <summary>Makes a connection for clients with this key.</summary>
     /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
@@ -136,11 +145,16 @@ internal sealed record ClusterTarget
         return newest;
     }
 
-    public ClusterFile LoadFile() =>
-        File.Exists(ClusterPath)
-            ? ClusterFile.LoadOwn(ClusterPath)
+    public ClusterFile LoadFile() => ClusterFile.LoadOwn(FindInFolder(ConfigFolder.Cluster));
+
+    private string FindInFolder(string name)
+    {
+        var path = Path.Combine(Folder!, name);
+        return File.Exists(path)
+            ? path
             : throw new FileNotFoundException(
-                $"There is no {Path.GetFullPath(ClusterPath)}. Name the folder of a client or a member, such as cluster/client.",
-                ClusterPath
+                $"There is no {Path.GetFullPath(path)}. Name the folder of a client or a member, such as cluster/client.",
+                path
             );
+    }
 }
