@@ -14,14 +14,6 @@ public sealed class TelemetryTests
 {
     private static readonly string[] AllReplicas = ["0", "1", "2", "3"];
 
-    // Prevents view changes, even on a slow machine.
-    private static readonly string[] Patient =
-    [
-        "--Pbft:RequestTimeout=00:00:30",
-        "--Pbft:ViewChangeTimeout=00:00:30",
-        "--Pbft:PrimaryTerm=01:00:00",
-    ];
-
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
     /// <summary>
@@ -33,7 +25,7 @@ public sealed class TelemetryTests
     {
         await using var receiver = await OtlpReceiver.StartAsync();
         await using var federation = await Federation.CreateAsync(
-            settings: Patient,
+            settings: SiloProcess.Patient,
             environment: receiver.Environment("http/protobuf")
         );
         await federation.StartAllAsync();
