@@ -53,7 +53,9 @@ internal sealed class ConsoleProgram
         }
         catch (IOException failure) // a command reports its own files, so this is the output, as on a full disk
         {
-            await io.Errors.WriteLineAsync($"The command has run, but its output cannot be written: {failure.Message}");
+            await io.Errors.WriteLineAsync(
+                $"The output cannot be written: {failure.Message.TrimEnd('.')}. Whatever the command has changed stays changed."
+            );
             return ExitCode.Failure;
         }
     }

@@ -6,12 +6,6 @@ namespace OrleansPbft.ClientConsole.Clusters;
 internal sealed class ClusterStart(StartOptions options, ParseResult parse, ConsoleIo io)
 {
     /// <summary>
-    /// The start of the message that a silo logs in each new epoch, to name its replica or to explain why it has none.
-    /// </summary>
-    private const string Runs = "This silo runs ";
-    private const string NoReplica = Runs + "no replica";
-
-    /// <summary>
     /// Appears in the log of a silo whose operator has declared the replica's journal lost. The silo runs a replica
     /// again as soon as the cluster has accepted its new voting key, so it is worth waiting for.
     /// </summary>
@@ -127,7 +121,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
             status is { IsRunning: true, Replica: not null }
         );
         var withReplica = Array.FindAll(silos, static silo =>
-            WhyNoReplica(silo)?.Contains(Renewing, StringComparison.Ordinal) != false
+            silo.ReadWhyNoReplica()?.Contains(Renewing, StringComparison.Ordinal) != false
         );
         if (running.Length >= configuration.Membership.Cluster.Quorum)
         {
@@ -140,20 +134,10 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
 
         foreach (var silo in silos)
         {
-            if (WhyNoReplica(silo) is { } reason)
+            if (silo.ReadWhyNoReplica() is { } reason)
                 Notify($"{silo.Name}: {reason}");
         }
     }
-
-    private static string? WhyNoReplica(SiloFolder silo) =>
-        silo.ReadLog()
-            .LastOrDefault(static line =>
-                line.Contains(Runs, StringComparison.Ordinal) && line.Contains(" epoch ", StringComparison.Ordinal)
-            )
-            is { } last
-        && last.IndexOf(NoReplica, StringComparison.Ordinal) is >= 0 and var at
-            ? last[at..]
-            : null;
 
     private void Notify(string notice)
     {

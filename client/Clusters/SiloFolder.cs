@@ -43,6 +43,24 @@ internal sealed record SiloFolder(string FullName)
 
     public IEnumerable<string> ReadLog() => ReadLines(LogFile);
 
+    /// <summary>Reads the silo's explanation of why it has no replica in its newest epoch; null if it gave none.</summary>
+    public string? ReadWhyNoReplica()
+    {
+        // In each new epoch a silo logs one such line, which names its replica or has the explanation.
+        const string Runs = "This silo runs ";
+        var line = ReadLog()
+            .LastOrDefault(static line =>
+                line.Contains(Runs, StringComparison.Ordinal) && line.Contains(" epoch ", StringComparison.Ordinal)
+            );
+        return line?.IndexOf(Runs + "no replica", StringComparison.Ordinal) is >= 0 and var start
+            ? line[start..]
+            : null;
+    }
+
+    /// <summary>True if the silo has logged that it exits, because the members have agreed on another build.</summary>
+    public bool HasAnnouncedUpgrade() =>
+        ReadLog().Any(static line => line.Contains("has another program. This process ends", StringComparison.Ordinal));
+
     /// <summary>
     /// Renames the log of the previous run, so that its lines are not mistaken for output of the next run.
     /// </summary>

@@ -17,18 +17,16 @@ internal sealed record SiloStatus(
     string? Endpoint
 )
 {
-    private const string EndsForUpgrade = "has another program. This process ends";
-
-    /// <summary>The last entry in which a running silo has logged whether it runs a replica; otherwise empty.</summary>
-    private readonly string _standing = IsRunning ? Folder.ReadLog().LastOrDefault(IsStanding) ?? "" : "";
-
     /// <summary>True if the silo has exited because the members have agreed to upgrade to another build.</summary>
     [JsonIgnore]
     public bool AwaitsUpgrade => ExitCode == SiloExitCode.Upgrade;
 
     /// <summary>True if the silo runs no replica, because its build is not the one that the members have agreed on.</summary>
     [JsonIgnore]
-    public bool HasOtherProgram => _standing.Contains("another program than the agreed one", StringComparison.Ordinal);
+    public bool HasOtherProgram { get; } =
+        IsRunning
+        && Folder.ReadWhyNoReplica()?.Contains("another program than the agreed one", StringComparison.Ordinal) == true
+        && !Folder.HasAnnouncedUpgrade();
 
     public string Name => Folder.Name;
 
@@ -43,7 +41,7 @@ internal sealed record SiloStatus(
         (IsRunning, ProcessId, ExitCode) switch
         {
             (true, { } id, _) when HasOtherProgram => $"running another program than the agreed one, process {id}",
-            (true, _, _) when _standing.Contains(EndsForUpgrade, StringComparison.Ordinal) => "stopping",
+            (true, _, _) when Folder.HasAnnouncedUpgrade() => "stopping",
             (true, { } id, _) => $"running, process {id}",
             (true, null, _) => "stopping",
             (false, _, null or 0) => "stopped",
@@ -73,8 +71,4 @@ internal sealed record SiloStatus(
             $"{silo.Name.PadRight(width)}  {silo.Endpoint}  {silo.State}{(silo.Replica is null ? ", not a member" : "")}"
         );
     }
-
-    private static bool IsStanding(string line) =>
-        line.Contains("This silo runs ", StringComparison.Ordinal)
-        || line.Contains(EndsForUpgrade, StringComparison.Ordinal);
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
+using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
@@ -365,6 +366,18 @@ public sealed class FrozenTests : IDisposable
                 )
                 .Distinct()
                 .Order()
+        );
+    }
+
+    [Fact]
+    public void Only_a_candidate_for_the_first_release_may_rely_on_the_files_of_a_candidate()
+    {
+        var build = typeof(FormatVersions).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!;
+
+        Assert.True(
+            build.InformationalVersion.StartsWith("1.0.0-", StringComparison.Ordinal)
+                || Repository.FrozenReleases.Any(static release => !Path.GetFileName(release).Contains('-')),
+            "The promise of compatibility begins with 1.0.0. Run eng/freeze for that release."
         );
     }
 

@@ -144,7 +144,8 @@ public sealed class StoredFormTests
         static void Check<T>()
         {
             var codec = (ScalarCodec<T>)Codecs.Of<T>();
-            var message = Assert.ThrowsAny<Exception>(() => codec.Parse(Reader, "soon")).Message;
+            // The suffix passes for an offset, whose absence has an error of its own.
+            var message = Assert.ThrowsAny<Exception>(() => codec.Parse(Reader, "next Monday+01:00")).Message;
             var example = message.Split(' ')[^1].TrimEnd('.');
             Assert.NotEqual(default, codec.Parse(Reader, example));
         }

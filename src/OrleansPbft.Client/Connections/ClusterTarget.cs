@@ -25,7 +25,7 @@ internal sealed record ClusterTarget
     /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
     public string? KeyPath { get; init; }
 
-    /// <summary>Gets <see cref="KeyPath"/> when that file was created, which may be the result of a typing error.</summary>
+    /// <summary>Called with the path after a missing key file was created, which may be due to a typing error.</summary>
     public Action<string>? OnKeyCreated { get; init; }
 
     public string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
@@ -43,12 +43,10 @@ internal sealed record ClusterTarget
     {
         if (options.Folder is not { } folder)
             return options.Endpoint is { } silos ? Silo([.. silos.Split(',').Select(ParseSilo)]) : null;
-        return File.Exists(Path.Combine(folder, ConfigFolder.Cluster))
-            ? Federation(folder)
-            : throw new ArgumentException(
-                $"The Folder '{folder}' has no {ConfigFolder.Cluster}. '{LaunchCommands.Console} keys client' makes such a folder.",
-                nameof(options)
-            );
+        var target = Federation(folder);
+        return File.Exists(target.ClusterPath)
+            ? target
+            : throw new ArgumentException(DescribeMissing(target.ClusterPath), nameof(options));
 
         static Uri ParseSilo(string address) =>
             Uri.TryCreate(address.Trim(), UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
@@ -95,7 +93,9 @@ internal sealed record ClusterTarget
     public KeyPair CreateKeys()
     {
         if (KeyPath is null)
-            return Folder is null ? KeyPair.Create() : KeyFile.Load(FindInFolder(ConfigFolder.ClientKey));
+            return Folder is null
+                ? KeyPair.Create()
+                : KeyFile.Load(Existing(Path.Combine(Folder, ConfigFolder.ClientKey)));
         var isNew = !File.Exists(KeyPath);
         var keys = KeyFile.LoadOrCreate(KeyPath);
         if (isNew)
@@ -145,16 +145,13 @@ internal sealed record ClusterTarget
         return newest;
     }
 
-    public ClusterFile LoadFile() => ClusterFile.LoadOwn(FindInFolder(ConfigFolder.Cluster));
+    public ClusterFile LoadFile() => ClusterFile.LoadOwn(Existing(ClusterPath));
 
-    private string FindInFolder(string name)
-    {
-        var path = Path.Combine(Folder!, name);
-        return File.Exists(path)
-            ? path
-            : throw new FileNotFoundException(
-                $"There is no {Path.GetFullPath(path)}. Name the folder of a client or a member, such as cluster/client.",
-                path
-            );
-    }
+    private static string Existing(string path) =>
+        File.Exists(path) ? path : throw new FileNotFoundException(DescribeMissing(path), path);
+
+    private static string DescribeMissing(string path) =>
+        $"The folder {Path.GetDirectoryName(Path.GetFullPath(path))} has no {Path.GetFileName(path)}. "
+        + "Name the folder of a client or a member, such as cluster/client. "
+        + $"'{LaunchCommands.Console} keys client' makes a client's folder.";
 }
