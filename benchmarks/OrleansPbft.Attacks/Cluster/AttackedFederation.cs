@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Reflection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 

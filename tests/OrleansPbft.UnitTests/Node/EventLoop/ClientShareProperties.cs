@@ -128,7 +128,10 @@ public sealed class ClientShareProperties
         {
             while (Elapsed < 60_000)
             {
-                if (Callers.Count(TryServe) > 0)
+                var hasServed = false;
+                foreach (var caller in Callers)
+                    hasServed |= TryServe(caller);
+                if (hasServed)
                     continue;
                 _shares.SetIdle(true);
                 Pass(1);

@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Tests;
 

@@ -141,8 +141,11 @@ public sealed class LyingRelayTests : IDisposable
         var informed = new SigningClient(_relay.Key, new(_relay.File), _relay, _relay);
         _relay.File = founding;
 
-        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(_relay.Wallet.Deposit);
-        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(informed.GetGrain<IWallet>(Zoe).Deposit);
+        foreach (var wallet in new[] { _relay.Wallet, informed.GetGrain<IWallet>(Zoe) })
+        {
+            var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(wallet.Deposit);
+            Assert.Equal("It was signed before epoch 1.", unknown.InnerException?.Message);
+        }
     }
 
     [Fact]
