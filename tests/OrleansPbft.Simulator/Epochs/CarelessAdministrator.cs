@@ -106,7 +106,7 @@ internal sealed class CarelessAdministrator(EpochRun run)
 
     private void ProposeMistake(MemberRecord record)
     {
-        var changes = new ConfigurationChanges([DrawMistake()]);
+        var changes = new ConfigurationChanges([run.Plan.WrongSetting ?? DrawMistake()]);
         _mistake = (record.Name, changes, run.Time.Now.Plus(Patience));
         _client.Submit(
             Propose.Of(Current, record, changes, [], run.MemberNamed(record.Name).Admin),

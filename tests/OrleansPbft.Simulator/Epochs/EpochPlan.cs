@@ -89,6 +89,9 @@ internal sealed record EpochPlan(ulong Seed, IReadOnlyList<EpochChange> Changes)
     /// <summary>True if there is a <see cref="CarelessAdministrator"/>.</summary>
     public bool HasOperatorMistakes { get; init; }
 
+    /// <summary>The setting that the careless administrator proposes; null if the seed decides each time.</summary>
+    public KeyValuePair<string, string?>? WrongSetting { get; init; }
+
     /// <summary>
     /// True if the cluster also runs replicated grains, whose calls need endorsements.
     /// Members then also crash in the middle of an epoch.

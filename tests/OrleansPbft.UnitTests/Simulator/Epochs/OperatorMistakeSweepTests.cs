@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
 using OrleansPbft.Simulator.Epochs;
 
 namespace OrleansPbft.Simulator.Tests;
@@ -13,6 +15,11 @@ public sealed class OperatorMistakeSweepTests(ITestOutputHelper output)
     public void Settings_that_silos_cannot_run_and_wrong_directories_do_no_harm()
     {
         var total = new EpochReport();
+        // Few random values pass the cluster's validation and are still impossible to run.
+        var newerFormat = new KeyValuePair<string, string?>(
+            Setting.Option + nameof(ProtocolOptions.FormatVersion),
+            $"{FormatVersions.Newest + 1}"
+        );
 
         for (
             var seed = 1002UL;
@@ -22,7 +29,8 @@ public sealed class OperatorMistakeSweepTests(ITestOutputHelper output)
         )
         {
             Assert.True(seed < 1010, "These mistakes do not occur.");
-            total.Add(EpochRun.Execute(EpochPlan.DrawOperatorMistakes(seed) with { CrashOfAllPerMille = 0 }));
+            var plan = EpochPlan.DrawOperatorMistakes(seed) with { CrashOfAllPerMille = 0, WrongSetting = newerFormat };
+            total.Add(EpochRun.Execute(plan));
         }
     }
 
