@@ -65,10 +65,18 @@ internal sealed record Model
         var next = Deliver(Feature.SubscribingGrain, shop, sale)
             .Deliver(Feature.SubscribingClient, shop, sale)
             .Deliver(Feature.Observer, "client", sale)
-            .Deliver(Feature.History, shop, $"Sell {number}");
+            .Deliver(Feature.History, shop, $"Sell: Set {number}");
         foreach (var auditor in Following.Where(auditor => auditor.Shop == shop))
             next = next.Deliver(Feature.SubscribingGrain, auditor.Key, sale);
         return next with { Sales = Sales.Add((shop, number, cents, sale)) };
+    }
+
+    /// <summary>A history names the sale that was removed, unless it was the shop's last.</summary>
+    public Model Cancel(string shop, int number)
+    {
+        var left = Sales.RemoveAll(sale => sale.Number == number);
+        var change = left.Exists(sale => sale.Shop == shop) ? $"Removed {number}" : "Cleared";
+        return Deliver(Feature.History, shop, $"Cancel: {change}") with { Sales = left };
     }
 
     /// <summary>Sets the cluster back to a backup. The outside world keeps what it has received.</summary>

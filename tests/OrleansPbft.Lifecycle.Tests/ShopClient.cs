@@ -149,7 +149,7 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
                 changes.AddRange(
                     entry
                         .Changes!.Where(static change => change.Name == "sales")
-                        .Select(change => $"{entry.Method} {change.Key}")
+                        .Select(change => $"{entry.Method}: {change.Kind} {change.Key}".TrimEnd())
                 );
             after = page.Next;
         }

@@ -98,10 +98,7 @@ internal sealed class Workload(Random random, Func<PbftClient> client, IReadOnly
         if (sales.IsEmpty)
             return Task.CompletedTask;
         var cancelled = Pick(sales);
-        Model = Model.Deliver(Feature.History, cancelled.Shop, $"Cancel {cancelled.Number}") with
-        {
-            Sales = Model.Sales.Remove(cancelled),
-        };
+        Model = Model.Cancel(cancelled.Shop, cancelled.Number);
         return ShopOf(cancelled.Shop).Cancel(cancelled.Number, cancelled.Cents);
     }
 
