@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
 
@@ -10,9 +11,11 @@ internal static class TestHost
     /// <summary>Builds a silo without starting it.</summary>
     /// <param name="settings">Settings, as on a command line.</param>
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
-        Host.CreateEmptyApplicationBuilder(new() { Args = settings })
-            .UseOrleans(silo => configure(silo.UseSmallDirectoryCache()))
-            .Build();
+        new DirectoryStoppingHost(
+            Host.CreateEmptyApplicationBuilder(new() { Args = settings })
+                .UseOrleans(silo => configure(silo.UseSmallDirectoryCache()))
+                .Build()
+        );
 
     /// <param name="settings">Settings, as on a command line.</param>
     public static async Task<IHost> StartSiloAsync(Action<ISiloBuilder> configure, params string[] settings)
@@ -41,5 +44,49 @@ internal static class TestHost
     {
         await host.StopAsync(CancellationToken.None).InTime();
         await ((IAsyncDisposable)host).DisposeAsync();
+    }
+
+    /// <summary>
+    /// Stops Orleans' grain directory before the services are disposed of, unless the test has stopped the silo. In
+    /// Orleans 10.4.2 its background work would otherwise go on, and take processor time from all later tests. There is
+    /// no public way to stop a silo whose start has failed.
+    /// </summary>
+    private sealed class DirectoryStoppingHost(IHost host) : IHost, IAsyncDisposable
+    {
+        private static readonly Type Directory = typeof(Silo).Assembly.GetType(
+            "Orleans.Runtime.GrainDirectory.ILocalGrainDirectory",
+            throwOnError: true
+        )!;
+
+        private bool _mustStop;
+
+        public IServiceProvider Services => host.Services;
+
+        private int CompletedStage => Services.GetRequiredService<ISiloLifecycleSubject>().HighestCompletedStage;
+
+        public Task StartAsync(CancellationToken cancellationToken = default)
+        {
+            _mustStop = true;
+            return host.StartAsync(cancellationToken);
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken = default)
+        {
+            _mustStop = false;
+            return host.StopAsync(cancellationToken);
+        }
+
+        public async ValueTask DisposeAsync()
+        {
+            if (Interlocked.Exchange(ref _mustStop, false) && CompletedStage >= ServiceLifecycleStage.RuntimeInitialize)
+            {
+                var stop = Directory.GetMethod("StopAsync")!;
+                await ((Task)stop.Invoke(Services.GetRequiredService(Directory), [])!).InTime();
+            }
+
+            await ((IAsyncDisposable)host).DisposeAsync().AsTask().InTime();
+        }
+
+        public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
     }
 }
