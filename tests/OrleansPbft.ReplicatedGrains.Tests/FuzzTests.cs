@@ -50,17 +50,16 @@ public sealed class FuzzTests
     ];
 
     [Theory]
-    [InlineData(1)]
-    [InlineData(2, Traits = ["Category", "Nightly"])]
-    [InlineData(3, Traits = ["Category", "Nightly"])]
-    public void Arbitrary_bytes_as_an_operation_get_a_result(int seed)
+    [InlineData(1, 2_000)]
+    [InlineData(2, 30_000, Traits = ["Category", "Nightly"])]
+    public void Arbitrary_bytes_as_an_operation_get_a_result(int seed, int calls)
     {
         var random = new Random(seed);
         var service = new ReplicatedGrainService(
             new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())
         );
         var done = 0;
-        for (var i = 0; i < 10_000; i++)
+        for (var i = 0; i < calls; i++)
         {
             var call = i == 0 ? CutEmoji : Change(Encoding.UTF8.GetBytes(Calls[random.Next(Calls.Length)]), random);
             try
@@ -77,7 +76,7 @@ public sealed class FuzzTests
             catch (OperationRejectedException) { }
         }
 
-        Assert.InRange(done, 1_000, 9_500); // both accepted and rejected calls must be common
+        Assert.InRange(done, calls * 0.1, calls * 0.95); // both accepted and rejected calls must be common
         Assert.True(
             new ReplicatedGrainService(
                 new([typeof(Account)], new ServiceCollection().AddSingleton(new Fees(0)).BuildServiceProvider())

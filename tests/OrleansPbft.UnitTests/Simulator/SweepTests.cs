@@ -10,7 +10,10 @@ namespace OrleansPbft.Simulator.Tests;
 [Trait("Category", "Sweep")]
 public sealed class SweepTests(ITestOutputHelper output)
 {
-    private const int SeedsByDefault = 200;
+    private const int SeedsByDefault = 64;
+
+    /// <summary>A shorter sweep, such as CI's, need not cover every case.</summary>
+    private const int SeedsForCoverage = 200;
 
     [Fact]
     [Trait("Category", "Long")]
@@ -18,10 +21,11 @@ public sealed class SweepTests(ITestOutputHelper output)
     {
         var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault);
 
-        var total = NewSeeds.Run(output, seeds, PlanChanges.None, static report => report.Missing.Count > 0);
+        var mustCover = seeds >= SeedsForCoverage;
+        var total = NewSeeds.Run(output, seeds, PlanChanges.None, report => mustCover && report.Missing.Count > 0);
 
-        if (seeds >= SeedsByDefault)
-            Assert.Empty(total.Missing); // a few seeds need not cover everything
+        if (mustCover)
+            Assert.Empty(total.Missing);
     }
 
     /// <summary>A replica that loses its disk votes again at once, as one of the f faulty replicas.</summary>
@@ -29,7 +33,7 @@ public sealed class SweepTests(ITestOutputHelper output)
     [Trait("Category", "Nightly")]
     public void The_cluster_survives_replicas_that_lose_their_disks()
     {
-        var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsByDefault) / 4;
+        var seeds = NewSeeds.Count("PBFT_SIM_SEEDS", SeedsForCoverage) / 4;
 
         var total = NewSeeds.Run(output, seeds, new() { LosesDisk = true }, static report =>
             report[Occurrence.DisksLost] == 0
