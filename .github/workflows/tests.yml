@@ -67,7 +67,7 @@ jobs:
           global-json-file: global.json
       - run: dotnet test
       - if: ${{ !cancelled() }}
-        run: dotnet test --no-build -m:1 -p:Category=Long
+        run: dotnet test -m:1 -p:Category=Long
       - if: ${{ !cancelled() }}
         run: dotnet pack -o ../packages
       - if: ${{ !cancelled() }}

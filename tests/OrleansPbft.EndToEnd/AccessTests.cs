@@ -9,7 +9,6 @@ namespace OrleansPbft.EndToEnd;
 /// Tests access to the HTTP API. If a token is configured, callers must present it. Otherwise any caller on the same
 /// machine is allowed, except web pages of other sites.
 /// </summary>
-[Trait("Category", "Long")]
 public sealed class AccessTests(SharedSilos silos)
 {
     internal const string Token = "a-token-for-tests-0123456789";

@@ -6,7 +6,6 @@ namespace OrleansPbft.EndToEnd;
 /// <summary>
 /// Checks that OrleansPbft.Attacks has a worst-case input for every kind of message and every built-in operation.
 /// </summary>
-[Trait("Category", "Long")]
 public sealed class AttackCatalogTests
 {
     private static readonly string[] OnlyRead = ["Grains/Describe", "TransparencyLog/sign"];

@@ -68,7 +68,6 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_binary_value_from_standard_input_is_stored_unchanged()
     {
         byte[] value = [0, 255, 10, 27, 200];
@@ -100,7 +99,6 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_benchmark_reports_that_the_replicas_end_in_equal_states()
     {
         var run = await RunAsync(
@@ -146,7 +144,6 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Redirected_input_and_output_are_utf8_in_any_locale()
     {
         await using var console = ProgramProcess.Start(

@@ -212,7 +212,6 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_full_auction_ends_although_no_bidder_can_pay()
     {
         var bidders = Enumerable.Range(0, Auction.MaxBids).Select(i => Enroll($"user{i}@bank")).ToArray();

@@ -8,7 +8,6 @@ namespace OrleansPbft.EndToEnd;
 /// The tests measure no durations. All other time-outs that could replace the primary are an hour long, so the load
 /// continues only if the rule under test works.
 /// </remarks>
-[Trait("Category", "Long")]
 public sealed class FailoverTests
 {
     private const string Never = "01:00:00";

@@ -12,7 +12,6 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
     private SiloProcess Silo => fixture.Silo;
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_fault_can_be_set_read_and_healed_while_answers_stay_correct()
     {
         var (set, answer) = await SetAsync(2, "lie");
@@ -114,7 +113,6 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Fault_requests_get_403_and_the_name_of_the_setting_if_faults_are_disabled()
     {
         var strict = await silos.GetAsync();

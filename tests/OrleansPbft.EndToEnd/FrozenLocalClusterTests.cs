@@ -14,7 +14,6 @@ namespace OrleansPbft.EndToEnd;
 /// The keys are derived from the replicas' numbers, so the archive contains none. If this test fails, fix the product
 /// and never change the archive.
 /// </remarks>
-[Trait("Category", "Long")]
 public sealed class FrozenLocalClusterTests : IDisposable
 {
     private const int Replicas = 4;

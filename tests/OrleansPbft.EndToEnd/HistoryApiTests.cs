@@ -69,7 +69,6 @@ public sealed class HistoryApiTests(PatientFaultySiloFixture fixture) : IClassFi
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task An_event_stream_begins_with_the_status_and_resumes_after_the_last_known_event()
     {
         using var listening = CancellationTokenSource.CreateLinkedTokenSource(Cancelled);

@@ -103,7 +103,6 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Concurrent_increments_are_each_counted_once()
     {
         const int Callers = 64;
@@ -285,7 +284,6 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_body_above_the_limit_is_answered_and_not_cut_off_while_it_is_being_sent()
     {
         // The body is larger than the socket buffers, so a client that is cut off can not have finished sending.

@@ -43,7 +43,6 @@ public sealed class ProcessTests(SharedSilos silos)
     /// Orleans reads from them.
     /// </summary>
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Orleans_listens_only_on_loopback_and_closes_every_connection()
     {
         Requires.Linux("/proc");
@@ -77,7 +76,6 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_bad_configuration_is_refused_with_all_problems_at_once()
     {
         await using var silo = ProgramProcess.Start(
@@ -199,7 +197,6 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Too_many_operations_at_once_get_429_and_a_time_to_retry_after()
     {
         await using var silo = await SiloProcess.StartAsync("--Pbft:Http:MaxOperationsInFlight=1");
@@ -243,7 +240,6 @@ public sealed class ProcessTests(SharedSilos silos)
     }
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Garbage_on_the_client_port_ends_its_own_connection_and_nothing_else()
     {
         var silo = await silos.GetAsync();

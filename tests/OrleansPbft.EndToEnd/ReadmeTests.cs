@@ -9,7 +9,6 @@ public sealed partial class ReadmeTests
     private static readonly string Readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
 
     [Fact]
-    [Trait("Category", "Long")]
     public async Task Each_command_at_the_prompt_gets_the_answer_that_the_readme_shows()
     {
         await using var silo = ProgramProcess.Start(

@@ -9,7 +9,6 @@ namespace OrleansPbft.EndToEnd;
 public sealed class SampleTests
 {
     [Fact]
-    [Trait("Category", "Long")]
     public async Task A_call_that_reads_the_clock_fails_alone_and_a_replica_that_invents_money_is_outvoted()
     {
         await using var bank = StartBank();

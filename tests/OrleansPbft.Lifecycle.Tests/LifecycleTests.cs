@@ -38,6 +38,7 @@ public sealed class LifecycleTests(ITestOutputHelper output)
     }
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("a b", false, false)]
     [InlineData("b a", true, false)]
     [InlineData("a", true, true)]

@@ -126,6 +126,7 @@ public sealed class CallIdTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void The_large_results_of_a_user_are_bounded_and_each_call_still_runs_once()
     {
         const int MiB = 1 << 20;

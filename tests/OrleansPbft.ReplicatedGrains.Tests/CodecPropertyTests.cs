@@ -18,6 +18,7 @@ public sealed class CodecPropertyTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Values_of_generated_types_are_kept_and_damage_is_refused() => CheckSeeds(0, 10);
 
     [Fact]

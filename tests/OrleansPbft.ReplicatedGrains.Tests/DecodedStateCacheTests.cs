@@ -13,6 +13,7 @@ public sealed class DecodedStateCacheTests
     private readonly DecodedStateCache _cache = new();
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(50)]
     [InlineData(1500)]
     public void A_warm_cache_gives_the_values_and_charges_of_a_cold_cache(int count)

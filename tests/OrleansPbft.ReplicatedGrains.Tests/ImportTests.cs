@@ -32,6 +32,7 @@ public sealed class ImportTests : IDisposable
     public void Dispose() => File.Delete(_file);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_import_restores_collections_roles_and_subscriptions()
     {
         var old = new ReplicatedGrainTester(Grains);

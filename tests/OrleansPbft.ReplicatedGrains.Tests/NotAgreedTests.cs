@@ -124,6 +124,7 @@ public sealed class NotAgreedTests : LogbookRig
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_call_waits_few_polls_behind_many_differing_calls_of_its_sender_and_reports_name_those_calls()
     {
         for (var i = 0; i < 200; i++)

@@ -60,6 +60,7 @@ public sealed class OldVersionTests
         );
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData("\"euros\"", "\"pounds\"", "has a kept event Added that cannot be read: $ has no member 'pounds'")]
     [InlineData("\"Added\"", "\"Topped\"", "Topped, which is gone")]
     [InlineData("\"Added\"", "\"Spent\"", null)]

@@ -20,6 +20,7 @@ public sealed class OrleansModelTests
         UseEverythingAsync(_grains.GetGrainFactory());
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Calls_through_orleans_and_through_a_client_behave_alike_and_reach_the_same_grains()
     {
         using var silo = await HostTests.StartAsync(typeof(Vault), add: static silo =>

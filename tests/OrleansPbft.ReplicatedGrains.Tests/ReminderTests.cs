@@ -38,6 +38,7 @@ public sealed class ReminderTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_reminder_that_fails_changes_nothing_and_does_not_stop_the_others()
     {
         await _grains.GetGrain<IReminderGrain>("broken").Schedule(1, 0);

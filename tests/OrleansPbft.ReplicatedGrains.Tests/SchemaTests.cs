@@ -559,6 +559,7 @@ public sealed partial class SchemaTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task An_import_converts_more_Base64_than_a_call_could()
     {
         var bytes = new byte[3 << 20];

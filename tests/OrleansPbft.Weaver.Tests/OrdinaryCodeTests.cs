@@ -74,6 +74,7 @@ public sealed class OrdinaryCodeTests : IDisposable
     public void Dispose() => _project.Dispose();
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(OptimizationLevel.Debug)]
     [InlineData(OptimizationLevel.Release)]
     public void Ordinary_code_has_the_same_result_before_and_after_weaving(OptimizationLevel level)

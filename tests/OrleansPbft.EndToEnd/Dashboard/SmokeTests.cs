@@ -7,7 +7,6 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 
 /// <summary>The browser tests that CI runs: the page works, escapes the text of clients, and protects the token.</summary>
 [Collection(nameof(BrowserFixture))]
-[Trait("Category", "Long")]
 public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
 {
     [Fact]

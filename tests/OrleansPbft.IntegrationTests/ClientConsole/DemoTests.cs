@@ -34,6 +34,7 @@ public sealed class DemoTests(ScriptedSilo cluster) : IClassFixture<ScriptedSilo
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Requests_are_answered_in_spite_of_a_silent_backup()
     {
         var story = await PlayAsync("silent");

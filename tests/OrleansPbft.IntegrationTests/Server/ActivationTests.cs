@@ -17,6 +17,7 @@ namespace OrleansPbft.Server.Tests;
 public sealed class ActivationTests
 {
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(nameof(ReplicaGrain))]
     [InlineData(nameof(LeaderGrain))]
     public async Task A_request_waits_while_a_grain_cannot_be_activated_and_is_then_served_without_being_sent_again(

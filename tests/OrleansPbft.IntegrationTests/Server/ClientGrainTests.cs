@@ -125,6 +125,7 @@ public sealed class ClientGrainTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_read_sees_every_write_that_was_answered_before_it()
     {
         await using var silo = await TestSilo.StartAsync();

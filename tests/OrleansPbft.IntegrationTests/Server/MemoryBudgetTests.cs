@@ -57,6 +57,7 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_session_keeps_its_replies_only_in_its_rows()
     {
         const int Sessions = 10_000;

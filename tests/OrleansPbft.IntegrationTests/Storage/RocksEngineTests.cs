@@ -39,6 +39,7 @@ public sealed class RocksEngineTests : IDisposable
 
     /// <summary>Long runs of deletions become empty ranges, into which later writes put rows again.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void Snapshots_match_the_model_across_writes_flushes_and_compactions()
     {
         var (random, model) = (new Random(1), MemoryRows.Empty);
@@ -183,6 +184,7 @@ public sealed class RocksEngineTests : IDisposable
 
     /// <summary>A file ends with its filters and indexes, so most of the damaged places are near the end.</summary>
     [Fact]
+    [Trait("Category", "Long")]
     public void A_batched_read_never_takes_a_damaged_row_for_a_missing_row()
     {
         Save(Rows);

@@ -98,6 +98,7 @@ public sealed class ErasureTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Erasing_costs_the_same_for_any_length_and_spares_other_grains_and_later_events()
     {
         _grains.Call(CallOf(nameof(IDossier.Announce), Marker, 1) with { Key = "b" });

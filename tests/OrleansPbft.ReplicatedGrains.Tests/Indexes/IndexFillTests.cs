@@ -15,6 +15,7 @@ public sealed class IndexFillTests
     private static readonly OperationContext Later = new(new(1), new(2_000_000_000_000_000), new(9999), 0, 0);
 
     [Fact]
+    [Trait("Category", "Long")]
     public async Task A_fill_shows_its_progress_and_survives_writes_restarts_and_a_second_upgrade()
     {
         var tester = Start<TrimmingAsset>(await StoreAsync<PlainAsset>(Enumerable.Repeat("ann", 250)));

@@ -46,6 +46,7 @@ public sealed class EnvelopeProperties : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Long")]
     public void Any_message_decodes_as_it_was_sent_and_encodes_to_the_same_bytes_again()
     {
         var verifier = _cluster.Verifier();

@@ -13,10 +13,12 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
     public static TheoryData<string> HeldBatches => [.. Enum.GetNames<HeldBatch>()];
 
     [Theory, MemberData(nameof(HeldBatches))]
+    [Trait("Category", "Long")]
     public void A_primary_cannot_hold_back_a_batch_and_commit_it_later(string held) =>
         ForEachSeed(cluster => new HoldBackAttack(cluster, Enum.Parse<HeldBatch>(held)).Run());
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(1, 1900, 0)]
     [InlineData(1, 0, 1900)]
     [InlineData(1000, 0, 0)]
@@ -31,6 +33,7 @@ public sealed class DraftTimingTests(ITestOutputHelper output) : DraftTestBase
         });
 
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(0)]
     [InlineData(400)]
     public void Skipping_neither_fails_a_correct_call_nor_defers_a_bad_call_for_ever(int overduePerMille)

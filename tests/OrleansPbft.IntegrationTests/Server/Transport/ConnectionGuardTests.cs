@@ -63,6 +63,7 @@ public sealed class ConnectionGuardTests : IDisposable
     /// out either.
     /// </summary>
     [Fact]
+    [Trait("Category", "Long")]
     public async Task Handshakes_from_the_address_of_a_peer_do_not_block_other_connections()
     {
         var self = _cluster.IdentityOf(0);

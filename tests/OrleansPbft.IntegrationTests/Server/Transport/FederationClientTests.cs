@@ -88,6 +88,7 @@ public sealed class FederationClientTests : IAsyncDisposable
     /// client's addition yet. So the client believes the refusal only from a quorum.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(2, true)]
     [InlineData(3, false)]
     public async Task A_client_concludes_that_it_is_unlisted_when_a_quorum_refuses_it(int refusing, bool isServed)

@@ -9,6 +9,7 @@ public sealed class FarCheckpointTests
     /// these are ever at the same checkpoint. Replica 6 gets every CHECKPOINT of the four, but at different times.
     /// </summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(false)]
     [InlineData(true)]
     public void A_replica_catches_up_although_its_peers_reach_checkpoints_at_different_times(bool isStaggered)

@@ -45,6 +45,7 @@ public sealed class ClientShareProperties
         Assert.InRange(ShareOf(Honest with { Work = 1200 }, new Key(Work: 1, Pause: 100)), 0.95, 1);
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_busy_client_keeps_its_share_whatever_the_keys_of_another_organisation_do() =>
         Assert.All(Enumerable.Range(0, Seeds), static seed =>
         {
@@ -56,6 +57,7 @@ public sealed class ClientShareProperties
         });
 
     [Fact]
+    [Trait("Category", "Long")]
     public void A_replica_idles_for_a_client_only_in_proportion_to_the_calls_of_that_client() =>
         Assert.All(Enumerable.Range(0, Seeds), static seed =>
         {

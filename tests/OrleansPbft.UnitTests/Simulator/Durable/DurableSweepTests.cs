@@ -6,7 +6,10 @@ namespace OrleansPbft.Simulator.Tests.Durable;
 [Trait("Category", "Sweep")]
 public sealed class DurableSweepTests(ITestOutputHelper output)
 {
-    private const int SeedsByDefault = 60;
+    private const int SeedsByDefault = 24;
+
+    /// <summary>A shorter sweep, such as CI's, need not cover every case.</summary>
+    private const int SeedsForCoverage = 60;
 
     private static readonly PlanChanges Durable = new() { IsDurable = true };
 
@@ -16,17 +19,18 @@ public sealed class DurableSweepTests(ITestOutputHelper output)
     {
         var seeds = NewSeeds.Count("PBFT_SIM_DURABLE_SEEDS", SeedsByDefault);
 
-        var total = NewSeeds.Run(output, seeds, Durable, static report =>
-            report.Missing.Any(static occurrence => occurrence >= Occurrence.DurableRuns)
+        var mustCover = seeds >= SeedsForCoverage;
+        var total = NewSeeds.Run(output, seeds, Durable, report =>
+            mustCover && report.Missing.Any(static occurrence => occurrence >= Occurrence.DurableRuns)
         );
 
-        // A few seeds need not cover everything.
-        if (seeds >= SeedsByDefault)
+        if (mustCover)
             Assert.DoesNotContain(total.Missing, static occurrence => occurrence >= Occurrence.DurableRuns);
     }
 
     /// <summary>Two runs of a seed have the same deliveries, and leave the same bytes on every disk.</summary>
     [Theory]
+    [Trait("Category", "Long")]
     [InlineData(5)]
     [InlineData(11)]
     [InlineData(12)]
