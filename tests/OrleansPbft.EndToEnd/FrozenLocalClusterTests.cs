@@ -41,6 +41,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
     }
 
     [Theory, MemberData(nameof(Candidates))]
+    [Trait("Category", "Nightly")]
     public async Task The_directory_of_a_release_candidate_is_refused_with_its_version_and_stays_untouched(
         string candidate
     )

@@ -9,6 +9,7 @@ public sealed partial class ReadmeTests
     private static readonly string Readme = File.ReadAllText(Path.Combine(Repository.Root, "README.md"));
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task Each_command_at_the_prompt_gets_the_answer_that_the_readme_shows()
     {
         await using var silo = ProgramProcess.Start(
