@@ -24,15 +24,16 @@ var keys = builder
         $"{FirstPort}"
     );
 
-var put = builder
-    .AddProject<Projects.OrleansPbft_ClientConsole>("put")
-    // Its trace is there to look at from the start.
-    .WithArgs("put", "greeting", "hello", "--endpoint", $"http://127.0.0.1:{FirstPort}")
+// These puts are there to look at from the start. The first ones wait for the JIT compiler, and the last is typical.
+var puts = builder
+    .AddProject<Projects.OrleansPbft_ClientConsole>("console")
+    .WithArgs("bench", "--operations", "5", "--clients", "1", "--bundle", "1", "--warmup", "0")
+    .WithArgs("--endpoint", $"http://127.0.0.1:{FirstPort}")
     .WithEnvironment("Pbft__Telemetry__SampleRatio", "1");
 for (var i = 0; i < Replicas; i++)
 {
     var silo = builder
-        .AddProject<Projects.OrleansPbft_SiloProgram>($"silo-{i}", launchProfileName: null)
+        .AddProject<Projects.OrleansPbft_SiloProgram>($"replica-{i}", launchProfileName: null)
         .WithArgs(
             "--config",
             Path.Combine(folder, $"replica-{i}"),
@@ -43,7 +44,7 @@ for (var i = 0; i < Replicas; i++)
         .WithHttpEndpoint(FirstPort + i, isProxied: false)
         .WithHttpHealthCheck("/health/ready") // a put before that could be answered without this replica
         .WaitForCompletion(keys);
-    put.WaitFor(silo);
+    puts.WaitFor(silo);
 }
 
 // Nothing here has HTTPS. Unless each resource says so, Aspire warns about the development certificate.

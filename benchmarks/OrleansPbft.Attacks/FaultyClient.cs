@@ -68,7 +68,7 @@ internal sealed class FaultyClient(
     void IEnvelopeReceiver.OnConnected(ReplicaSet replicas)
     {
         foreach (var call in _calls.Values)
-            connection.Transport.Send(replicas, call.Envelope, traceParent: null);
+            connection.Transport.Send(replicas, call.Envelope, trace: default);
     }
 
     void IEnvelopeReceiver.OnNotListed() => Console.Error.WriteLine("The attacker is not on the list of clients.");
@@ -92,7 +92,7 @@ internal sealed class FaultyClient(
                 : connection.Cluster.Cluster.All;
             do
             {
-                connection.Transport.Send(to, call.Envelope, traceParent: null);
+                connection.Transport.Send(to, call.Envelope, trace: default);
                 await call
                     .Answered.Task.WaitAsync(attack.IsRead ? NextReadAfter : RetransmitAfter, CancellationToken.None)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

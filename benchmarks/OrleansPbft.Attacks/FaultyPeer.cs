@@ -69,7 +69,7 @@ internal sealed class FaultyPeer : IDisposable
     public void Send(ReadOnlyMemory<byte> envelope)
     {
         foreach (var peer in Targets)
-            _links.ToReplica(peer, envelope, traceParent: null);
+            _links.ToReplica(peer, envelope, trace: default);
     }
 
     public void Dispose()

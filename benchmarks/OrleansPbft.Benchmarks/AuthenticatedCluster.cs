@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Simulator.Costs;
@@ -171,7 +172,7 @@ internal sealed class AuthenticatedCluster : IDisposable
 
     private sealed class ClientSink(AuthenticatedCluster cluster) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
             cluster._network.Enqueue((to.Index, envelope));
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
@@ -217,7 +218,7 @@ internal sealed class AuthenticatedCluster : IDisposable
 
         public EffectBuffer Start { get; } = new();
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             if (to != Id)
                 _cluster._tally.Add(envelope);

@@ -432,7 +432,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             Prepare(service, operations, timeout),
             _context.Now,
             timeout,
-            parent: null,
+            Spans.CallersContext(),
             cancellationToken
         );
 
@@ -446,7 +446,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         var bundle = Prepare(service, operations, timeout);
         cancellationToken.ThrowIfCancellationRequested();
         var began = _context.Now;
-        var span = CallSpans.Start(SpanNames.Read, _context, bundle);
+        var trace = Spans.CallersContext();
+        var span = CallSpans.Start(SpanNames.Read, _context, bundle, ref trace);
         try
         {
             if (await _reads.TryReadAsync(bundle, timeout, cancellationToken) is { } outcome)
@@ -459,7 +460,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
             ClientMetrics.OnRead(ReadOutcome.Ordered);
             span?.SetTag(PbftTelemetry.Outcome, "ordered");
-            return await _requests.SubmitAsync(bundle, began, timeout, span, cancellationToken);
+            return await _requests.SubmitAsync(bundle, began, timeout, trace, cancellationToken);
         }
         catch (Exception failure) when (span is not null && failure is not OperationCanceledException)
         {

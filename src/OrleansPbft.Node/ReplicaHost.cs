@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
@@ -217,21 +218,21 @@ internal sealed class ReplicaHost : IDisposable
     /// </remarks>
     private sealed class Loopback(ReplicaHost host, IEnvelopeSink network) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             if (to == host.Id)
-                host.Loop.Deliver(new(envelope, to.Index, traceParent));
+                host.Loop.Deliver(new(envelope, to.Index, trace));
             else if (!host._isDisposed)
-                network.ToReplica(to, envelope, traceParent);
+                network.ToReplica(to, envelope, trace);
         }
 
-        public void ToSelf(PrePrepare proposal, string? traceParent) =>
-            host.Loop.Deliver(new(proposal.Envelope, host.Id.Index, traceParent, proposal));
+        public void ToSelf(PrePrepare proposal, ActivityContext trace) =>
+            host.Loop.Deliver(new(proposal.Envelope, host.Id.Index, trace, proposal));
 
-        public void ToBackups(ReplicaSet backups, PrePrepare proposal, string? traceParent)
+        public void ToBackups(ReplicaSet backups, PrePrepare proposal, ActivityContext trace)
         {
             if (!host._isDisposed)
-                network.ToBackups(backups, proposal, traceParent);
+                network.ToBackups(backups, proposal, trace);
         }
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
@@ -195,13 +196,13 @@ internal sealed class ReplicaMonitor : ILoopObserver
 
     void ILoopObserver.OnFlushed(Instant began, Instant ended) => _health.OnFlushed(ended.Since(began));
 
-    string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
+    ActivityContext ILoopObserver.OnPerforming(Instant now, in Effect effect)
     {
         if (effect.Kind == EffectKind.Accuse)
             OnAccused(effect.Evidence);
         else if (effect.Kind == EffectKind.Report)
             OnReported(effect.Event, now);
-        return null;
+        return default;
     }
 
     void ILoopObserver.OnSpaceChanged(string? reason)

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -91,7 +92,7 @@ internal sealed class ViewChangeRehearsal : ILoopObserver
 
     private sealed class Network(List<PbftNode> nodes, ReplicaId self) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
             nodes[to.Index].Replica!.Deliver(new(envelope, self.Index));
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
@@ -8,22 +9,22 @@ namespace OrleansPbft.Security;
 internal interface IEnvelopeSink
 {
     /// <summary>Sends an envelope to a replica.</summary>
-    /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
-    void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent);
+    /// <param name="trace">The W3C trace context it belongs to, or default.</param>
+    void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace);
 
     /// <summary>
     /// Delivers the primary's signed PRE-PREPARE to the primary itself, whose voting code is separate from the code
     /// that makes proposals. An implementation may skip the verification, because this process has made the proposal.
     /// </summary>
-    /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
-    void ToSelf(PrePrepare proposal, string? traceParent) => ToReplica(proposal.Sender, proposal.Envelope, traceParent);
+    /// <param name="trace">The W3C trace context it belongs to, or default.</param>
+    void ToSelf(PrePrepare proposal, ActivityContext trace) => ToReplica(proposal.Sender, proposal.Envelope, trace);
 
     /// <summary>Sends a new, signed PRE-PREPARE to the backups.</summary>
-    /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
-    void ToBackups(ReplicaSet backups, PrePrepare proposal, string? traceParent)
+    /// <param name="trace">The W3C trace context it belongs to, or default.</param>
+    void ToBackups(ReplicaSet backups, PrePrepare proposal, ActivityContext trace)
     {
         foreach (var backup in backups)
-            ToReplica(backup, proposal.Envelope, traceParent);
+            ToReplica(backup, proposal.Envelope, trace);
     }
 
     /// <summary>Sends an envelope to a client.</summary>

@@ -290,29 +290,29 @@ public sealed class ProcessTests(SharedSilos silos)
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Spans_are_printed_in_development()
+    public async Task The_profile_traces_prints_each_grain_and_phase_of_a_put_from_the_console()
     {
-        await using var silo = ProgramProcess.Start(
-            "Silo",
-            ["--Urls=http://127.0.0.1:0", "--Pbft:Telemetry:Console=true", "--Pbft:Telemetry:SampleRatio=1"],
-            ("DOTNET_ENVIRONMENT", "Development")
+        var profiles = System.Text.Json.Nodes.JsonNode.Parse(
+            File.ReadAllText(Path.Combine(Repository.Root, "silo/Properties/launchSettings.json"))
         );
-        await silo.LineAsync("Serving.");
-        var address = new Uri(
-            (await silo.LineAsync("  HTTP API")).Split(' ', StringSplitOptions.RemoveEmptyEntries)[^1]
+        var variables = profiles!["profiles"]!["traces"]!["environmentVariables"]!.AsObject();
+        await using var silo = await SiloProcess.StartAsync(
+            [],
+            [.. variables.Select(static variable => (variable.Key, $"{variable.Value}"))]
         );
-        using var http = new HttpClient { BaseAddress = address };
-        using var put = new StringContent("""{"value":"b"}""", System.Text.Encoding.UTF8, "application/json");
-        (await http.PutAsync("/v1/kv/a", put, Cancelled)).EnsureSuccessStatusCode();
+        Assert.DoesNotContain("Activity.", silo.Process.Output, StringComparison.Ordinal);
 
-        silo.Signal(ProgramProcess.Terminate);
+        await using var console = ProgramProcess.Start("Client", ["put", "a", "b", "--endpoint", $"{silo.Address}"]);
 
-        Assert.Equal(0, await silo.ExitAsync());
-        for (var replica = 0; replica < 4; replica++)
-            Assert.Contains($"    service.name: replica-{replica}\n", silo.Output, StringComparison.Ordinal);
+        Assert.Equal(0, await console.ExitAsync());
+        await Poll.UntilAsync(() =>
+            Enumerable.Range(0, 4).All(replica => silo.Process.Output.Contains($"pbft.replica: {replica}\n"))
+        );
+        silo.Process.Signal(ProgramProcess.Terminate);
+        Assert.Equal(0, await silo.Process.ExitAsync());
         string[] spans =
         [
-            "ClientGrain KeyValueStore.Put",
+            "ClientGrain relay KeyValueStore.Put",
             "LeaderGrain order",
             "ReplicaGrain pre-prepare",
             "ReplicaGrain prepare",
@@ -321,7 +321,7 @@ public sealed class ProcessTests(SharedSilos silos)
             "ReplicaGrain reply",
         ];
         foreach (var span in spans)
-            Assert.Matches($@"Activity\.DisplayName: +{span}\n", silo.Output);
+            Assert.Matches($@"Activity\.DisplayName: +{span}\n", silo.Process.Output);
     }
 
     /// <summary>Where a process listens: those of its open sockets that the system lists as listening.</summary>

@@ -154,7 +154,7 @@ public sealed class TelemetryTests
         {
             Content = JsonContent.Create(new { value = "b" }),
         };
-        request.Headers.Add("traceparent", $"00-{Trace}-b7ad6b7169203331-01");
+        request.Headers.Add("traceparent", $"00-{Trace}-b7ad6b7169203331-03");
         using var response = await http.SendAsync(request, Cancelled);
         response.EnsureSuccessStatusCode();
         OtlpSpan[] spans = [];
@@ -188,6 +188,12 @@ public sealed class TelemetryTests
                 .Order(StringComparer.Ordinal)
         );
         Assert.Equal(["grpc"], receiver.Protocols());
+
+        // The silo samples a request that has no caller, although it begins no trace for the HTTP request itself.
+        using var own = await http.PutAsJsonAsync("/v1/kv/a", new { value = "c" }, Cancelled);
+        await receiver.UntilAsync(static all =>
+            all.Any(static span => span is { Name: "ClientGrain KeyValueStore.Put", Parent: "" }) ? null : "a new trace"
+        );
     }
 
     /// <summary>
@@ -277,7 +283,7 @@ public sealed class TelemetryTests
         var silos = spans.Where(static span => span.Replica.Length > 0).ToArray();
         Assert.All(silos, static span =>
         {
-            Assert.Equal($"replica-{span.Replica}", span.Resource["service.name"]);
+            Assert.Equal(span.Resource["pbft.member"], span.Resource["service.name"]);
             Assert.Equal(span.Replica, span.Resource["pbft.replica"]);
             Assert.EndsWith($"/replica-{span.Replica}", span.Resource["service.instance.id"], StringComparison.Ordinal);
         });

@@ -50,7 +50,11 @@ internal sealed class MessageTarget : ITarget
             {
                 ReplicaId notice = new(LinkNotice.Replica);
                 LinkFrame.Write(ref writer, notice, LinkNotice.OfNotListed(Keys.Client.Client));
-                LinkFrame.Write(ref writer, notice, LinkNotice.OfTrace(new('0', 55)));
+                LinkFrame.Write(
+                    ref writer,
+                    notice,
+                    LinkNotice.OfTrace(TraceContext.Parse($"00-{new string('1', 32)}-{new string('1', 16)}-03"))
+                );
                 foreach (var envelope in SessionKeyEnvelopes().Concat(SessionKeyEnvelopes()))
                     LinkFrame.Write(ref writer, R0, envelope);
             }

@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
 using OpenTelemetry.Metrics;
@@ -34,44 +33,27 @@ internal static class OpenTelemetryBuilderExtensions
     /// <param name="builder">
     /// A builder for this source alone, because everything that a builder exports has the same resource.
     /// </param>
-    /// <param name="source">The source: a replica, or the clients of the process.</param>
-    public static void ExportSpans(
-        this IOpenTelemetryBuilder builder,
-        string source,
-        TelemetryResource resource,
-        bool byOtlp,
-        bool onConsole
-    )
-    {
+    /// <param name="source">The source of a replica.</param>
+    public static void ExportSpans(this IOpenTelemetryBuilder builder, string source, TelemetryResource resource) =>
+        builder.ConfigureResource(resource.Describe).WithTracing(traces => Listen(traces, source)).UseOtlpExporter();
+
+    /// <summary>Prints the spans of all grains with the console exporter, in the order in which they are written.</summary>
+    /// <remarks>There is no resource, because the exporter would repeat it for each span. Spans name their replicas.</remarks>
+    public static void PrintSpans(this IOpenTelemetryBuilder builder) =>
         builder
-            .ConfigureResource(resource.Describe)
-            .WithTracing(traces =>
-            {
-                Listen(traces, source);
-                if (onConsole)
-                    traces.AddProcessor(
-                        new BatchActivityExportProcessor(new SerializedExporter(), scheduledDelayMilliseconds: 500)
-                    );
-            });
-        if (byOtlp)
-            builder.UseOtlpExporter();
-    }
-
-    /// <summary>
-    /// Prints one batch of spans at a time, so that the output of the replicas' exporter threads does not interleave.
-    /// </summary>
-    private sealed class SerializedExporter() : ConsoleActivityExporter(new())
-    {
-        private static readonly Lock Gate = new();
-
-        public override ExportResult Export(in Batch<Activity> batch)
-        {
-            lock (Gate)
-                return base.Export(batch);
-        }
-    }
+            .ConfigureResource(static resource => resource.Clear())
+            .WithTracing(static traces =>
+                Listen(traces, PbftTelemetry.Name, PbftTelemetry.AnyReplica)
+                    // The exporter's default processor would print on the replica's thread.
+                    .AddProcessor(
+                        new BatchActivityExportProcessor(
+                            new ConsoleActivityExporter(new()),
+                            scheduledDelayMilliseconds: 500
+                        )
+                    )
+            );
 
     // The root span decides whether a trace is recorded (TraceSampling). All other spans follow their parents.
-    private static void Listen(TracerProviderBuilder traces, string source) =>
-        traces.AddSource(source).SetSampler(new ParentBasedSampler(new AlwaysOffSampler()));
+    private static TracerProviderBuilder Listen(TracerProviderBuilder traces, params string[] sources) =>
+        traces.AddSource(sources).SetSampler(new ParentBasedSampler(new AlwaysOffSampler()));
 }

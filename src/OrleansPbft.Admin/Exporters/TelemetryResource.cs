@@ -8,7 +8,7 @@ namespace OrleansPbft.Admin;
 /// <param name="ServiceName">The attribute <c>service.name</c>, unless <c>OTEL_SERVICE_NAME</c> gives another.</param>
 internal sealed record TelemetryResource(string ServiceName)
 {
-    /// <summary>The service name of a silo.</summary>
+    /// <summary>The service name of a silo that runs a local cluster.</summary>
     public const string Silo = "orleanspbft-silo";
 
     /// <summary>The service name of the console.</summary>
@@ -37,27 +37,27 @@ internal sealed record TelemetryResource(string ServiceName)
     /// </summary>
     public string? Member { get; init; }
 
-    /// <summary>The resource of a silo. It stays the same across restarts and epochs.</summary>
+    /// <summary>The resource of a silo, named after its member. It stays the same across restarts and epochs.</summary>
     public static TelemetryResource OfSilo(string cluster, string? member) =>
-        new(Silo)
+        new(member ?? Silo)
         {
             InstanceId = member is null ? cluster : $"{cluster}/{member}",
             Cluster = cluster,
             Member = member,
         };
 
-    /// <summary>The resource for the spans of one replica of this process, for example <c>replica-2</c>.</summary>
+    /// <summary>The resource for the spans of one replica of a local cluster, for example <c>replica-2</c>.</summary>
     public TelemetryResource OfReplica(int replica) =>
         this with
         {
             ServiceName = $"replica-{replica}",
-            InstanceId = Replica == replica ? InstanceId : $"{InstanceId}/replica-{replica}",
+            InstanceId = $"{InstanceId}/replica-{replica}",
             Replica = replica,
         };
 
     /// <summary>
     /// Adds all attributes to a resource. The environment variables <c>OTEL_SERVICE_NAME</c> and
-    /// <c>OTEL_RESOURCE_ATTRIBUTES</c> override them, except the name of a replica.
+    /// <c>OTEL_RESOURCE_ATTRIBUTES</c> override them, except the name of a local cluster's replica.
     /// </summary>
     internal void Describe(ResourceBuilder resource)
     {
@@ -75,7 +75,7 @@ internal sealed record TelemetryResource(string ServiceName)
         if (Member is { } member)
             resource.AddAttributes([new(MemberAttribute, member)]);
         resource.AddEnvironmentVariableDetector();
-        if (ServiceName == $"replica-{Replica}")
+        if (Member is null && Replica is not null)
             resource.AddAttributes([new("service.name", ServiceName)]);
     }
 }

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
@@ -58,14 +59,14 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
 
     private int Connected => _replicas.Count(static replica => replica.State == TransportState.Connected);
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         var any = false;
         for (var i = 0; i < _replicas.Length; i++)
         {
             var replica = new ReplicaId(i);
             if (to.Contains(replica))
-                any |= _replicas[i].Send(ReplicaSet.Empty.With(replica), envelope, traceParent);
+                any |= _replicas[i].Send(ReplicaSet.Empty.With(replica), envelope, trace);
             // The request is not addressed to this replica, which will get it from the primary. Connect anyway, so that
             // the replica can send its reply.
             else

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace OrleansPbft.Client;
 
 /// <summary>
@@ -24,9 +26,9 @@ internal interface IClientTransport
     /// connect, and later calls <see cref="IEnvelopeReceiver.OnConnected"/> on every receiver.
     /// </summary>
     /// <param name="envelope">The envelope, whose bytes must not change afterwards.</param>
-    /// <param name="traceParent">The request's W3C trace context, or null. A transport may omit the context.</param>
+    /// <param name="trace">The request's W3C trace context, or default. A transport may omit the context.</param>
     /// <returns>False if the envelope certainly reaches no replica.</returns>
-    bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent);
+    bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace);
 
     /// <summary>
     /// Passes the replies to <paramref name="client"/> on to <paramref name="receiver"/> until the result is disposed.

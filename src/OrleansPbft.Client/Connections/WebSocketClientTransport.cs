@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Net;
 using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
@@ -107,11 +108,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     public string? Problem => _problem;
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         var pump = Connect();
-        var notice = traceParent is not null ? LinkNotice.OfTrace(traceParent) : null;
-        return pump is not null && pump.TryAdd(to, envelope, notice);
+        return pump is not null && pump.TryAdd(to, envelope, LinkNotice.OfTrace(trace));
     }
 
     /// <summary>
@@ -127,7 +127,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             if (!_isRunning)
             {
                 _isRunning = true;
-                _run = Task.Run(RunAsync);
+                _run = Spans.RunUntraced(RunAsync);
             }
 
             return null;

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -17,7 +19,7 @@ internal sealed class ReceiptBatcher(IPbftClient client)
     /// <param name="index">Must come from an accepted reply, because a missing entry fails its neighbours too.</param>
     public Task<Receipt> GetAsync(long index, CancellationToken cancellationToken)
     {
-        var waiter = new Waiter(index, new(TaskCreationOptions.RunContinuationsAsynchronously));
+        var waiter = new Waiter(index, Spans.CallersContext(), new(TaskCreationOptions.RunContinuationsAsynchronously));
         bool wasRunning;
         lock (_gate)
         {
@@ -57,6 +59,10 @@ internal sealed class ReceiptBatcher(IPbftClient client)
 
     private async Task ServeAsync(Waiter[] waiters)
     {
+        // The shared reads belong to the trace of the first sampled caller.
+        using var caller = Spans.Adopt(
+            (Array.Find(waiters, static waiter => waiter.Trace.IsSampled()) ?? waiters[0]).Trace
+        );
         try
         {
             var receipts = await CollectAsync(Array.ConvertAll(waiters, static waiter => waiter.Index));
@@ -103,7 +109,7 @@ internal sealed class ReceiptBatcher(IPbftClient client)
         ];
     }
 
-    private sealed record Waiter(long Index, TaskCompletionSource<Receipt> Receipt);
+    private sealed record Waiter(long Index, ActivityContext Trace, TaskCompletionSource<Receipt> Receipt);
 
     /// <summary>The leaves of one tile, as a tree of their own.</summary>
     private sealed class Tile(ReadOnlyMemory<byte> hashes) : MerkleLog

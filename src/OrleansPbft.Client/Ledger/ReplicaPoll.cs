@@ -104,7 +104,7 @@ internal sealed class ReplicaPoll : IReplyHandler, IDisposable
     {
         var to = new ReplicaSet(replicas.Bits & Volatile.Read(ref _expected));
         if (to.Count > 0)
-            _context.Transport.Send(to, _read.Envelope, traceParent: null);
+            _context.Transport.Send(to, _read.Envelope, trace: default);
     }
 
     public void OnNotListed() => OnClosed();

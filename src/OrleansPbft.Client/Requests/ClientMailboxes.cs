@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
@@ -47,8 +48,8 @@ internal sealed class ClientMailboxes(
         }
     }
 
-    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
+        transport.Send(ReplicaSet.Empty.With(to), envelope, trace);
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
     {

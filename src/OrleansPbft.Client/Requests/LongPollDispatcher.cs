@@ -32,7 +32,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
     {
         var (context, number) = (_context, ReadDispatcher.NewNumber());
         var poll = _polls[number] = new(context.SignerOf(operations).SignRead(number, operations));
-        context.Transport.Send(context.Cluster.All, poll.Read.Envelope, traceParent: null);
+        context.Transport.Send(context.Cluster.All, poll.Read.Envelope, trace: default);
         await poll
             .Task.WaitAsync(TimeLimits.LongPoll, context.Time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -70,7 +70,7 @@ internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
             return;
 
         foreach (var poll in _polls.Values)
-            _context.Transport.Send(replicas, poll.Read.Envelope, traceParent: null);
+            _context.Transport.Send(replicas, poll.Read.Envelope, trace: default);
     }
 
     public void OnNotListed() => OnClosed();

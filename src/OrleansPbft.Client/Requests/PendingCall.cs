@@ -42,13 +42,17 @@ internal sealed class PendingCall(
     ReadOnlyMemory<byte>[] operations,
     Instant submitted,
     TimeSpan timeout,
-    Activity? activity
+    Activity? activity,
+    ActivityContext trace
 ) : QueuedCall(operations, submitted, timeout)
 {
     public RequestDispatcher Dispatcher => dispatcher;
 
     /// <summary>The span of the call; null if it is not traced.</summary>
     public Activity? Activity => activity;
+
+    /// <summary>The trace context for the call's request.</summary>
+    public ActivityContext Trace => trace;
 
     /// <summary>How many retransmissions the span lists.</summary>
     public int Retransmissions { get; set; }
@@ -98,11 +102,8 @@ internal sealed class OpenRequest(ActiveSession session, long number, PendingCal
     /// <summary>The request's operations. Empty until <see cref="Seal"/> is called.</summary>
     public ReadOnlyMemory<byte>[] Operations { get; private set; } = [];
 
-    /// <summary>
-    /// The W3C trace context of the first call whose span is recorded, or null if there is no such call.
-    /// </summary>
-    public string? TraceParent { get; } =
-        Spans.TraceParentOf(Array.Find(calls, static call => call.Activity?.Recorded == true)?.Activity);
+    /// <summary>The trace context that travels with the request.</summary>
+    public ActivityContext Trace { get; } = CallSpans.OnCombined(calls);
 
     /// <summary>The signed request, or null before signing.</summary>
     public Request? Signed { get; set; }

@@ -195,9 +195,9 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
                 continue;
             }
 
-            context.Transport.Send(read.Machine.Executors, read.Signed.Envelope, traceParent: null);
+            context.Transport.Send(read.Machine.Executors, read.Signed.Envelope, trace: default);
             if (probe is not null)
-                context.Transport.Send(probed, probe.Envelope, traceParent: null);
+                context.Transport.Send(probed, probe.Envelope, trace: default);
         }
     }
 
@@ -241,7 +241,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     private void Send(OpenRead read, ReplicaSet to)
     {
         if (read.Signed is { } signed)
-            _context.Transport.Send(to, signed.Envelope, traceParent: null);
+            _context.Transport.Send(to, signed.Envelope, trace: default);
     }
 
     private void OnTimer()

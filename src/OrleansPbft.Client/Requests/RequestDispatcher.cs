@@ -82,20 +82,15 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         ReadOnlyMemory<byte>[] operations,
         Instant submitted,
         TimeSpan timeout,
-        Activity? parent,
+        ActivityContext trace,
         CancellationToken cancellationToken
     )
     {
         if (cancellationToken.IsCancellationRequested)
             return Task.FromCanceled<BundleOutcome>(cancellationToken);
         var now = _context.Now;
-        var call = new PendingCall(
-            this,
-            operations,
-            submitted,
-            timeout,
-            CallSpans.Start(SpanNames.Client, _context, operations, parent)
-        );
+        var span = CallSpans.Start(SpanNames.Client, _context, operations, ref trace);
+        var call = new PendingCall(this, operations, submitted, timeout, span, trace);
         OpenRequest? authenticateHere;
         lock (_gate)
         {
@@ -345,7 +340,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
         signed = context.SignerOf(request.Operations).Renew(signed);
         context.Options.Observer?.OnSent(signed.Id, replicas); // before sending, because replies may come at once
-        if (context.Transport.Send(replicas, signed.Envelope, request.TraceParent))
+        if (context.Transport.Send(replicas, signed.Envelope, request.Trace))
             return;
         lock (_gate)
             request.TimesSent--;

@@ -16,22 +16,43 @@ internal sealed class CallSpans
     // Failed calls get a span even if they were not chosen for tracing, but only this many in a second.
     private readonly TokenBucket _failures = new(burst: 10, perSecond: 10, TimeSpan.MicrosecondsPerSecond);
 
-    /// <summary>Begins the span of a call: in the caller's trace if that is recorded, or in a new one if the call is
-    /// sampled. Otherwise returns null.</summary>
+    /// <summary>Begins the span of a call, if the call is sampled and somebody listens. Otherwise returns null.</summary>
+    /// <param name="trace">The caller's context. It becomes the context that the call's request carries.</param>
     public static Activity? Start(
         string name,
         ClientContext client,
         ReadOnlyMemory<byte>[] operations,
-        Activity? parent = null
+        ref ActivityContext trace
     )
     {
-        if (!PbftTelemetry.Source.HasListeners())
+        if (trace == default && !PbftTelemetry.Source.HasListeners())
+            return null; // the silo decides
+        if (trace == default ? !TraceSampling.TryBegin(out trace) : !trace.IsSampled())
+        {
+            trace = TraceSampling.NotSampled;
             return null;
-        var context = parent?.Context ?? Spans.CallersContext();
-        var isRecorded = (context.TraceFlags & ActivityTraceFlags.Recorded) != 0;
-        if (!isRecorded && TraceSampling.Ratio is not null && !TraceSampling.TryBegin(out context))
-            return null;
-        return Describe(Spans.Begin(PbftTelemetry.Source, name, ActivityKind.Client, context), client, operations);
+        }
+
+        var span = Spans.Begin(PbftTelemetry.Source, name, ActivityKind.Client, trace);
+        trace = Spans.ContextAfter(span, trace);
+        return span is { Recorded: true } ? Describe(span, client, operations) : null;
+    }
+
+    /// <summary>
+    /// Chooses the context of a request, which is that of its first sampled call. The spans of the other calls link to it.
+    /// </summary>
+    public static ActivityContext OnCombined(PendingCall[] calls)
+    {
+        ActivityContext trace = default;
+        foreach (var call in calls)
+        {
+            if (trace.IsSampled())
+                call.Activity?.AddLink(new(trace));
+            else if (call.Trace != default)
+                trace = call.Trace;
+        }
+
+        return trace;
     }
 
     public static void OnRetransmitted(OpenRequest request, ReplicaSet to)
@@ -107,6 +128,10 @@ internal sealed class CallSpans
             _ => service,
         };
     }
+
+    /// <summary>Names a request after its first operation, for a span that is the root because the client has none.</summary>
+    public static string? NameOf(Request request, IReadOnlyList<string>? services) =>
+        services is not null && request.Operations is [var first, ..] ? NameOf(first.Span, services) : null;
 
     /// <summary>Names a call's span after its first operation.</summary>
     private static Activity? Describe(Activity? span, ClientContext client, ReadOnlyMemory<byte>[] operations)

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
@@ -46,23 +47,40 @@ internal static class Spans
 
     /// <summary>Names the grain that did the work of a span, as in "ReplicaGrain prepare".</summary>
     /// <param name="grain">One of <see cref="GrainNames"/>.</param>
-    public static Activity InGrain(this Activity span, string grain)
+    /// <param name="operation">What the client has asked for, if the span is the root of its trace.</param>
+    public static Activity InGrain(this Activity span, string grain, string? operation = null)
     {
-        span.DisplayName = $"{grain} {span.DisplayName}";
+        span.DisplayName = operation is null
+            ? $"{grain} {span.DisplayName}"
+            : $"{grain} {span.DisplayName} {operation}";
         return span.SetTag(PbftTelemetry.Grain, grain);
     }
 
-    /// <summary>The W3C trace context to send along with a message; null if the span is not recorded.</summary>
-    public static string? TraceParentOf(Activity? span) => span is { Recorded: true } ? span.Id : null;
+    /// <summary>The context to send on after <see cref="Begin"/> was called with this parent.</summary>
+    /// <param name="span">Null if nobody records it. The parent then passes through, so that it loses no child.</param>
+    public static ActivityContext ContextAfter(Activity? span, in ActivityContext parent) =>
+        span is { Recorded: true } ? span.Context
+        : span is null && parent.SpanId != default ? parent
+        : TraceSampling.NotSampled;
 
-    /// <summary>The span of the calling code; default for none.</summary>
+    /// <summary>Starts a connection or a subscription, which outlives its first caller and must not join that trace.</summary>
+    public static Task RunUntraced(Func<Task> run) =>
+        Task.Run(() =>
+        {
+            Activity.Current = null;
+            return run();
+        });
+
+    /// <summary>The context of the calling code, whether it is sampled or not; default for none.</summary>
     public static ActivityContext CallersContext()
     {
-        if (Activity.Current is not { IdFormat: ActivityIdFormat.W3C } current)
+        // An activity without a source is not exported. ASP.NET Core makes one for each request that nobody listens to,
+        // and so does Adopt. Its parent, if there is one, is the caller's span.
+        var current = Activity.Current;
+        while (current is { Source.Name: "", Parent: { } parent })
+            current = parent;
+        if (current is not { IdFormat: ActivityIdFormat.W3C })
             return default;
-
-        // A web server makes an activity without a source for every request, even if nobody records it. Its parent, if
-        // there is one, is the caller's span.
         if (current.Source.Name.Length > 0)
             return current.Context;
         return current.ParentSpanId == default
@@ -77,29 +95,13 @@ internal static class Spans
     }
 
     /// <summary>
-    /// The W3C trace context of the calling code, for calls that do not carry <see cref="Activity.Current"/>. Null if
-    /// it is not recorded, or if nobody listens here.
+    /// Makes a context that came with a call the <see cref="CallersContext"/>, until the result is disposed. Does nothing
+    /// if there is no context, or if Orleans' own tracing has already continued that trace.
     /// </summary>
-    public static string? CallersTraceParent() =>
-        PbftTelemetry.Source.HasListeners() && CallersContext() is { TraceFlags: ActivityTraceFlags.Recorded } context
-            ? $"00-{context.TraceId}-{context.SpanId}-01"
-            : null;
-
-    /// <summary>
-    /// Restores the caller's span from a trace context, until the result is disposed; null if there is none.
-    /// </summary>
-    public static Activity? Adopt(string? traceParent) =>
-        TryRead(traceParent, out _) ? new Activity("caller").SetParentId(traceParent!).Start() : null;
-
-    /// <summary>
-    /// Reads the trace context that came with a message. Returns true only if its span is recorded. The context is not
-    /// authenticated, so it is never trusted.
-    /// </summary>
-    public static bool TryRead(string? traceParent, out ActivityContext context)
-    {
-        context = default;
-        return traceParent is not null
-            && ActivityContext.TryParse(traceParent, traceState: null, isRemote: true, out context)
-            && (context.TraceFlags & ActivityTraceFlags.Recorded) != 0;
-    }
+    public static Activity? Adopt(in ActivityContext caller) =>
+        caller == default || (Activity.Current is { Recorded: true } current && current.TraceId == caller.TraceId)
+            ? null
+            : new Activity("caller") { TraceStateString = caller.TraceState, IsAllDataRequested = false }
+                .SetParentId(caller.TraceId, caller.SpanId, caller.TraceFlags)
+                .Start();
 }

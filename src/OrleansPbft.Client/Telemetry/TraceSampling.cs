@@ -4,18 +4,28 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Samples requests: decides whether a request that is not part of a trace starts a new trace. A request that is not
-/// sampled costs only a random number.
+/// Samples requests. The first participant that has a listener decides, and the decision travels with the request. So a
+/// trace is recorded whole or not at all (ADR 0016).
 /// </summary>
 /// <remarks>
-/// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. So this class decides
-/// earlier, with one ratio for the whole process. A sampled trace starts with the flag "recorded", which every
+/// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. So a process that we host
+/// decides earlier, with one <see cref="Ratio"/>. A sampled trace starts with the flag "recorded", which every
 /// parent-based sampler respects.
 /// </remarks>
 internal static class TraceSampling
 {
-    /// <summary>The maximum number of traces per second that clients and peers can make a replica record.</summary>
+    /// <summary>The maximum number of traces per second that clients, peers or strangers can make a silo record.</summary>
     public const int MaxPerSecond = 100;
+
+    /// <summary>
+    /// Travels with a request that is not sampled. Its ids are constant, because they would never be looked up, and other
+    /// organisations need not learn the caller's.
+    /// </summary>
+    public static readonly ActivityContext NotSampled = new(
+        ActivityTraceId.CreateFromString("ffffffffffffffffffffffffffffffff"),
+        ActivitySpanId.CreateFromString("ffffffffffffffff"),
+        ActivityTraceFlags.None
+    );
 
     // NaN if the samplers of the listeners decide.
     private static double _ratio = double.NaN;

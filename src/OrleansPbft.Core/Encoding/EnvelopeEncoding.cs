@@ -244,7 +244,7 @@ internal static class EnvelopeEncoding
         return length;
     }
 
-    private static MessageKind KindOf(ReadOnlySpan<byte> envelope) =>
+    public static MessageKind KindOf(ReadOnlySpan<byte> envelope) =>
         envelope is [_, var kind, ..] ? (MessageKind)kind : MessageKind.None;
 
     private static void WriteStart(ref WireWriter writer, MessageKind kind, ClusterId cluster)

@@ -1,4 +1,4 @@
-using System.Buffers;
+using System.Diagnostics;
 
 namespace OrleansPbft.Core;
 
@@ -17,8 +17,7 @@ internal static class LinkNotice
     public const byte Replica = byte.MaxValue;
 
     private const int NotListedBytes = 1 + ClientId.Bytes;
-    private const int TraceParentLength = 55;
-    private const int TraceBytes = 1 + TraceParentLength;
+    private const int TraceBytes = 1 + TraceContext.TraceParentLength;
     private const byte NotListed = 1;
     private const byte Trace = 2;
 
@@ -54,27 +53,16 @@ internal static class LinkNotice
         return true;
     }
 
-    /// <summary>
-    /// Makes the notice that the next envelope belongs to a trace. Null if <paramref name="traceParent"/> is no W3C
-    /// trace context.
-    /// </summary>
-    public static byte[]? OfTrace(string traceParent)
-    {
-        if (traceParent.Length != TraceParentLength)
-            return null;
-        var notice = new byte[TraceBytes];
-        notice[0] = Trace;
-        return System.Text.Ascii.FromUtf16(traceParent, notice.AsSpan(1), out _) == OperationStatus.Done
-            ? notice
-            : null;
-    }
+    /// <summary>Makes the notice that the next envelope belongs to a trace; null if it belongs to none.</summary>
+    public static byte[]? OfTrace(in ActivityContext trace) =>
+        trace.ToTraceParent() is { } text ? [Trace, .. System.Text.Encoding.ASCII.GetBytes(text)] : null;
 
     /// <summary>
     /// Reads the next frame if it is the notice of a trace. Otherwise returns false and reads nothing.
     /// </summary>
-    public static bool TryReadTrace(ref WireReader reader, out string? traceParent)
+    public static bool TryReadTrace(ref WireReader reader, out ActivityContext trace)
     {
-        traceParent = null;
+        trace = default;
         var ahead = reader;
         if (
             !ahead.TryReadLength(out var length)
@@ -83,13 +71,10 @@ internal static class LinkNotice
             || replica != Replica
             || !ahead.TryReadByte(out var kind)
             || kind != Trace
-            || !ahead.TryReadBytes(TraceParentLength, out var text)
+            || !ahead.TryReadBytes(TraceContext.TraceParentLength, out var text)
         )
             return false;
-        // Allow only printable ASCII. The text is shown to operators, and must not contain terminal escape sequences.
-        if (text.Span.ContainsAnyExceptInRange((byte)' ', (byte)'~'))
-            return false;
-        traceParent = System.Text.Encoding.ASCII.GetString(text.Span);
+        trace = TraceContext.Parse(System.Text.Encoding.ASCII.GetString(text.Span));
         reader = ahead;
         return true;
     }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -65,22 +66,22 @@ internal sealed class ActiveFault
     }
 
     /// <summary>Sends a message to replicas, as altered by the fault.</summary>
-    public void Send(ReplicaSet to, in Effect effect, string? traceParent)
+    public void Send(ReplicaSet to, in Effect effect, ActivityContext trace)
     {
         lock (_gate)
         {
             _behaviour.Send(to, effect, _toPeers);
-            SendToPeers(traceParent);
+            SendToPeers(trace);
         }
     }
 
     /// <summary>Relays another sender's envelope, as altered by the fault.</summary>
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         lock (_gate)
         {
             _behaviour.Relay(to, envelope, _toPeers);
-            SendToPeers(traceParent);
+            SendToPeers(trace);
         }
     }
 
@@ -116,14 +117,14 @@ internal sealed class ActiveFault
     /// </summary>
     public void End(bool isHealed) => _delays?.Close(isHealed);
 
-    private void SendToPeers(string? traceParent)
+    private void SendToPeers(ActivityContext trace)
     {
         foreach (var (to, bytes) in _toPeers)
         {
             if (_delays is null || to == _self)
-                _sink.ToReplica(to, bytes, traceParent);
+                _sink.ToReplica(to, bytes, trace);
             else
-                _delays.TryAdd(to, bytes, traceParent);
+                _delays.TryAdd(to, bytes, trace);
         }
 
         _toPeers.Clear();

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
@@ -38,12 +39,12 @@ internal sealed class DelayQueue
     }
 
     /// <summary>Queues an envelope for a peer. Returns false if the queue is full or closed.</summary>
-    public bool TryAdd(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null) =>
-        TryAdd(new(_time.GetTimestamp(), to, null, envelope, traceParent));
+    public bool TryAdd(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace = default) =>
+        TryAdd(new(_time.GetTimestamp(), to, null, envelope, trace));
 
     /// <summary>Queues an envelope for a client. Returns false if the queue is full or closed.</summary>
     public bool TryAdd(ClientId to, ReadOnlyMemory<byte> envelope) =>
-        TryAdd(new(_time.GetTimestamp(), default, to, envelope, null));
+        TryAdd(new(_time.GetTimestamp(), default, to, envelope, default));
 
     /// <summary>
     /// Closes the queue. Waiting envelopes are sent at once if <paramref name="sendRest"/> is true, and dropped
@@ -104,7 +105,7 @@ internal sealed class DelayQueue
         if (held.Client is { } client)
             _sink.ToClient(client, held.Envelope);
         else
-            _sink.ToReplica(held.To, held.Envelope, held.TraceParent);
+            _sink.ToReplica(held.To, held.Envelope, held.Trace);
     }
 
     private void Arm(TimeSpan after)
@@ -121,6 +122,6 @@ internal sealed class DelayQueue
         ReplicaId To,
         ClientId? Client,
         ReadOnlyMemory<byte> Envelope,
-        string? TraceParent
+        ActivityContext Trace
     );
 }

@@ -35,7 +35,7 @@ internal sealed class EffectSender(LoopContext context)
     /// Adds an effect that sends a message. The next <see cref="Flush"/> sends it at the latest, except that replies
     /// may wait for a later flush.
     /// </summary>
-    public void Add(Instant now, in Effect effect, string? traceParent)
+    public void Add(Instant now, in Effect effect, ActivityContext trace)
     {
         switch (effect.Kind)
         {
@@ -49,17 +49,17 @@ internal sealed class EffectSender(LoopContext context)
             case EffectKind.Relay:
                 context.Observer.OnSending(now, ReplicaSet.Empty.With(effect.To), effect);
                 if (Fault is { } relaying)
-                    relaying.Relay(effect.To, effect.Envelope, traceParent);
+                    relaying.Relay(effect.To, effect.Envelope, trace);
                 else
-                    context.Outgoing.Relay(effect.To, effect.Envelope, traceParent);
+                    context.Outgoing.Relay(effect.To, effect.Envelope, trace);
                 break;
             case EffectKind.Broadcast or EffectKind.Send:
                 var to = DestinationsOf(effect);
                 context.Observer.OnSending(now, to, effect);
                 if (Fault is { } sending)
-                    sending.Send(to, effect, traceParent);
+                    sending.Send(to, effect, trace);
                 else
-                    context.Outgoing.Send(to, effect, traceParent);
+                    context.Outgoing.Send(to, effect, trace);
                 break;
             default:
                 throw new UnreachableException($"No performer for {effect.Kind}.");

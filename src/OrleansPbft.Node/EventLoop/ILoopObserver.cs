@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -38,8 +39,8 @@ internal interface ILoopObserver
     void OnFlushed(Instant began, Instant ended) { }
 
     /// <summary>An effect is about to be performed.</summary>
-    /// <returns>The trace context to send along with it; null for none.</returns>
-    string? OnPerforming(Instant now, in Effect effect) => null;
+    /// <returns>The trace context to send along with it; default for none.</returns>
+    ActivityContext OnPerforming(Instant now, in Effect effect) => default;
 
     /// <summary>
     /// A message, or an envelope of another sender, is about to be sent to replicas.

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -5,14 +6,14 @@ namespace OrleansPbft.Node;
 /// <summary>An envelope that has reached a replica, with the transport's information about it.</summary>
 /// <param name="Bytes">The whole envelope. The bytes must not be modified afterwards.</param>
 /// <param name="Origin">The id of the replica that delivered the envelope, or <see cref="FromClients"/>.</param>
-/// <param name="TraceParent">The envelope's W3C trace context, if any.</param>
+/// <param name="Trace">The envelope's W3C trace context, if any.</param>
 /// <param name="Verified">
 /// The decoded message, if this process has already verified the envelope for this replica; otherwise null.
 /// </param>
 internal readonly record struct IncomingEnvelope(
     ReadOnlyMemory<byte> Bytes,
     int Origin,
-    string? TraceParent = null,
+    ActivityContext Trace = default,
     IMessage? Verified = null
 )
 {
@@ -29,9 +30,9 @@ internal readonly record struct IncomingEnvelope(
 /// <summary>
 /// The input of one step of a replica: an authenticated message, or a notification from the replica's host.
 /// </summary>
-/// <param name="TraceParent">The trace context that came with the message.</param>
+/// <param name="Trace">The trace context that came with the message.</param>
 /// <param name="At">When the message was verified, which is also the time of the step.</param>
 /// <param name="Origin">
 /// The message's <see cref="IncomingEnvelope.Origin"/>; 0 for a notification from the host.
 /// </param>
-internal readonly record struct Arrival(Input Input, string? TraceParent, Instant At, int Origin = 0);
+internal readonly record struct Arrival(Input Input, ActivityContext Trace, Instant At, int Origin = 0);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -10,12 +11,16 @@ internal sealed class LoopObservers : ILoopObserver
     /// <summary>Adds an observer, also while the loop runs. One caller at a time.</summary>
     public void Add(ILoopObserver observer) => _observers = [.. _observers, observer];
 
-    public string? OnPerforming(Instant now, in Effect effect)
+    public ActivityContext OnPerforming(Instant now, in Effect effect)
     {
-        string? traceParent = null;
+        ActivityContext trace = default;
         foreach (var observer in _observers)
-            traceParent = observer.OnPerforming(now, effect) ?? traceParent;
-        return traceParent;
+        {
+            if (observer.OnPerforming(now, effect) is var own && own != default)
+                trace = own;
+        }
+
+        return trace;
     }
 
     public void OnVerified(int origin, IReadOnlyList<Input> inputs)

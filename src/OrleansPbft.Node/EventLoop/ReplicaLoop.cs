@@ -292,7 +292,7 @@ internal sealed class ReplicaLoop
     /// <summary>
     /// Adds a broadcast to this iteration's messages. Call it only from <see cref="ILoopObserver.OnPerformed"/>.
     /// </summary>
-    public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), null);
+    public void Broadcast(IPeerMessage message) => _sender.Add(_clock.Now, Effect.Broadcast(message), default);
 
     /// <summary>
     /// Asks for an iteration at this time at the latest, in place of the time of the previous call. Only on the loop's
@@ -319,12 +319,12 @@ internal sealed class ReplicaLoop
 
             _scheduler.BeginIteration(wasIdle: _clients.IsIdle, Leader.IsPrimary);
             if (Leader.TryReplace(began))
-                StepInput(new(Input.LeaderReplaced, null, _clock.Now));
+                StepInput(new(Input.LeaderReplaced, default, _clock.Now));
             TellWallClock();
             if (_scheduler.CollectJobs())
-                StepInput(new(Input.Tick, null, _clock.Now));
+                StepInput(new(Input.Tick, default, _clock.Now));
             for (var left = _ofHost.Count; left > 0 && _ofHost.TryDequeue(out var input); left--)
-                StepInput(new(input, null, _clock.Now));
+                StepInput(new(input, default, _clock.Now));
             _hasMore = !TryStepAllEnvelopes();
             StepSignedRequests();
 
@@ -332,7 +332,7 @@ internal sealed class ReplicaLoop
             if (_clock.Now >= TickAt)
             {
                 _replicaWakeAt = _observerWakeAt = Instant.Never;
-                StepInput(new(Input.Tick, null, _clock.Now));
+                StepInput(new(Input.Tick, default, _clock.Now));
             }
 
             _hasMore |= _scheduler.HasRequeued;
@@ -376,7 +376,7 @@ internal sealed class ReplicaLoop
             || !_replica.TryDropLate(endorsement)
         )
             return false;
-        _observer.OnLate(new(endorsement.AsInput(), envelope.TraceParent, _clock.Now, envelope.Origin));
+        _observer.OnLate(new(endorsement.AsInput(), envelope.Trace, _clock.Now, envelope.Origin));
         return true;
     }
 
@@ -444,9 +444,9 @@ internal sealed class ReplicaLoop
                 payer.Kind == AccountKind.PeerMessages
                 && input.Kind is InputKind.FetchBatch or InputKind.FetchChunks or InputKind.FetchOutcomes
             )
-                _scheduler.Requeue(new(default, envelope.Origin, envelope.TraceParent, input.PeerMessage));
+                _scheduler.Requeue(new(default, envelope.Origin, envelope.Trace, input.PeerMessage));
             else if (fault?.Accepts(input) != false)
-                StepInput(new(input, envelope.TraceParent, _clock.Now, envelope.Origin));
+                StepInput(new(input, envelope.Trace, _clock.Now, envelope.Origin));
             bill.Add(input, payer, _output.Buffer.Effects[before..]);
         }
 
@@ -512,7 +512,7 @@ internal sealed class ReplicaLoop
 
         _wallAhead = ahead;
         var wallTime = new Instant(now.Microseconds + ahead);
-        StepInput(new(Input.WallClock(wallTime), null, now));
+        StepInput(new(Input.WallClock(wallTime), default, now));
     }
 
     private void Send()
@@ -533,18 +533,18 @@ internal sealed class ReplicaLoop
 
     private void Perform(Instant now, in Effect effect)
     {
-        var traceParent = _observer.OnPerforming(now, effect);
+        var trace = _observer.OnPerforming(now, effect);
         _clients.OnPerformed(now, effect);
         var isOnlyForSelf = effect.Kind == EffectKind.Send && effect.To == _context.Replica;
         if ((isOnlyForSelf || effect.Kind == EffectKind.Broadcast) && effect is { IsVote: false, Message: Draft draft })
         {
-            Deliver(new(default, _context.Replica.Index, traceParent, draft)); // our own replica needs no envelope
+            Deliver(new(default, _context.Replica.Index, trace, draft)); // our own replica needs no envelope
             if (isOnlyForSelf)
                 return;
         }
 
         if (effect.Kind is not (EffectKind.Accuse or EffectKind.Report or EffectKind.Order or EffectKind.InformLeader))
-            _sender.Add(now, effect, traceParent);
+            _sender.Add(now, effect, trace);
     }
 
     private void SetDiskFull(string? reason)

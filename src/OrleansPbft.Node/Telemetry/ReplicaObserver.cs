@@ -27,14 +27,12 @@ internal sealed class ReplicaObserver : ILoopObserver
     private readonly HostClock _clock;
     private readonly ILogger _log;
     private readonly RequestTraces _requests;
-    private readonly LeaderObserver _leader;
     private readonly MaintenanceSpans _maintenance;
     private readonly CallProblemReporter _callProblems;
 
     // In the current iteration of the loop: which slots were executed, and when.
     private readonly List<(long After, long Last, long Began, long Ended)> _executions = [];
     private SequenceNumber _executedBefore; // the last executed sequence number before the current input
-    private Instant _steppedAt; // the arrival time of the last input that the replica handled
     private View? _rotatesTo;
     private bool _isReplaying = true; // the first iteration of the loop executes the journal
     private (Instant Began, Instant Ended)? _recovered;
@@ -61,9 +59,8 @@ internal sealed class ReplicaObserver : ILoopObserver
         _metrics = metrics;
         _clock = clock;
         _log = log;
-        _requests = new(_source, beginsTraces: false);
+        _requests = new(_source);
         _maintenance = new(_timelines, cluster, metrics, AddLinksTo);
-        _leader = new(id);
         _callProblems = new(id, metrics, _events, log);
     }
 
@@ -105,9 +102,9 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnStepping(in Arrival arrival)
     {
-        (_executedBefore, _steppedAt) = (_machine.LastExecuted, arrival.At);
-        if (arrival is { Input.Kind: InputKind.Request, TraceParent: not null })
-            _requests.OnArrived(arrival.Input.Request, arrival.TraceParent, arrival.At);
+        _executedBefore = _machine.LastExecuted;
+        if (arrival.Input.Kind == InputKind.Request)
+            _requests.OnArrived(arrival);
         if (TimesSlots)
             _timelines.OnArrived(arrival, _machine.View, _executedBefore);
     }
@@ -133,20 +130,14 @@ internal sealed class ReplicaObserver : ILoopObserver
 
     public void OnFlushed(Instant began, Instant ended) => _timelines.Rates?.AddFlush(began, ended);
 
-    public string? OnPerforming(Instant now, in Effect effect)
+    public ActivityContext OnPerforming(Instant now, in Effect effect)
     {
         switch (effect.Kind)
         {
             case EffectKind.Relay:
                 return OnForwarding(effect.Request, effect.To, now);
-            case EffectKind.Order:
-                _leader.OnOrder(effect.Request!, _requests.TraceParentOf(effect.Request), _steppedAt);
-                break;
-            case EffectKind.InformLeader when !effect.LeaderUpdate.IsPrimary:
-                _leader.OnBackup();
-                break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is PrePrepare proposal:
-                return _leader.OnProposed(proposal, now, OrderingGrain, Services);
+                return LeaderSpans.OnProposed(proposal, _requests, now, OrderingGrain, Services);
             case EffectKind.Accuse:
                 OnAccused(effect.Evidence, now);
                 break;
@@ -155,7 +146,7 @@ internal sealed class ReplicaObserver : ILoopObserver
                 break;
         }
 
-        return null;
+        return default;
     }
 
     public void OnSending(Instant now, ReplicaSet to, in Effect effect) => _timelines.OnSent(effect, now);
@@ -379,10 +370,10 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// <summary>
     /// Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.
     /// </summary>
-    private string? OnForwarding(Request? request, ReplicaId to, Instant now)
+    private ActivityContext OnForwarding(Request? request, ReplicaId to, Instant now)
     {
         if (request is null || !_requests.TryGet(request.Id, out var trace))
-            return null;
+            return default;
         var span = Spans.Begin(
             _source,
             SpanNames.Forward,
@@ -390,12 +381,14 @@ internal sealed class ReplicaObserver : ILoopObserver
             trace.Context,
             trace.Arrived.ToDateTimeOffset()
         );
-        if (span is null)
-            return trace.TraceParent;
-        span.InGrain(GrainNames.Replica).SetTag(PbftTelemetry.Replica, _id.Index);
-        span.SetTag(PbftTelemetry.Peer, to.Index);
-        Spans.End(span, now.ToDateTimeOffset());
-        return Spans.TraceParentOf(span) ?? trace.TraceParent;
+        if (span is not null)
+        {
+            span.InGrain(GrainNames.Replica, trace.BeginsHere ? CallSpans.NameOf(request, Services) : null);
+            span.SetTag(PbftTelemetry.Replica, _id.Index).SetTag(PbftTelemetry.Peer, to.Index);
+            Spans.End(span, now.ToDateTimeOffset());
+        }
+
+        return Spans.ContextAfter(span, trace.Context);
     }
 
     private void AddLinksTo(List<ActivityLink> links)

@@ -1,5 +1,7 @@
+using System.Diagnostics;
 using Orleans.Serialization.Invocation;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -24,11 +26,16 @@ internal sealed class EncodedGrainCall : EncodedRequest
     [NonSerialized]
     private GrainCall _call;
 
+    // Orleans carries the caller's context only with AddActivityPropagation, and only if the caller is sampled.
+    [NonSerialized]
+    private ActivityContext _trace;
+
     public EncodedGrainCall(GrainCall call, GrainMethod method, CancellationToken cancellation)
         : base(method)
     {
         _call = call;
         _cancellation = cancellation;
+        _trace = Spans.CallersContext();
     }
 
     /// <summary>Only Orleans' serializer uses this, so a call within one silo is not encoded and parsed for the way.</summary>
@@ -39,12 +46,22 @@ internal sealed class EncodedGrainCall : EncodedRequest
         set => _call = GrainCall.Decode(value);
     }
 
+    /// <summary>The headers of the caller's W3C trace context, for Orleans' serializer; null for none.</summary>
+    [Id(1)]
+    public string?[]? Trace
+    {
+        get => _trace == default ? null : [_trace.ToTraceParent(), _trace.TraceState];
+        set => _trace = value is [var parent, var state] ? TraceContext.Parse(parent, state) : default;
+    }
+
     public override CancellationToken GetCancellationToken() => _cancellation;
 
-    public override async ValueTask<Response> Invoke() =>
-        Response.FromResult(
-            new EncodedResult(await ((IGrainForwarder)GetTarget()).ForwardAsync(_call, Method, _cancellation))
-        );
+    public override async ValueTask<Response> Invoke()
+    {
+        using var caller = Spans.Adopt(_trace);
+        var result = await ((IGrainForwarder)GetTarget()).ForwardAsync(_call, Method, _cancellation);
+        return Response.FromResult(new EncodedResult(result));
+    }
 
     protected override GrainMethod Bind(object target) => ((IGrainForwarder)target).GetMethod(_call.Call);
 }

@@ -73,7 +73,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
             Position = start,
         };
         _subscriptions[subscription] = (stream, grain);
-        subscription.Ended = Task.Run(async () =>
+        subscription.Ended = Spans.RunUntraced(async () =>
         {
             if (previous is not null)
             {

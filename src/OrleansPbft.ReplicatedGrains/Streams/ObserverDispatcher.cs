@@ -75,7 +75,7 @@ internal sealed partial class ObserverDispatcher(
         if (Interlocked.Exchange(ref _unreported, null) is { } failure)
             return Task.FromException(failure);
         lock (_gate)
-            return _started = _started is null or { IsFaulted: true } ? Task.Run(StartAsync) : _started;
+            return _started = _started is null or { IsFaulted: true } ? Spans.RunUntraced(StartAsync) : _started;
     }
 
     [LoggerMessage(

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
@@ -7,10 +8,10 @@ namespace OrleansPbft.Security;
 internal interface IOutgoingEnvelopes
 {
     /// <summary>Sends a vote or a message to each of <paramref name="to"/>.</summary>
-    void Send(ReplicaSet to, in Effect effect, string? traceParent = null);
+    void Send(ReplicaSet to, in Effect effect, ActivityContext trace = default);
 
     /// <summary>Passes on another party's envelope, unchanged, after everything that was sent before.</summary>
-    void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null);
+    void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace = default);
 
     /// <summary>Sends replies to clients.</summary>
     void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads);

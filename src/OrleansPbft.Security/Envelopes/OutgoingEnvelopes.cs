@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using OrleansPbft.Core;
 
@@ -37,12 +38,12 @@ internal sealed class OutgoingEnvelopes(
 
     /// <summary>Sends the vote or message in <paramref name="effect"/> to each of <paramref name="to"/>.</summary>
     /// <exception cref="ArgumentException">The message's sender is another replica.</exception>
-    public void Send(ReplicaSet to, in Effect effect, string? traceParent = null)
+    public void Send(ReplicaSet to, in Effect effect, ActivityContext trace = default)
     {
         if (effect.IsVote)
             Send(to, effect.Vote);
         else
-            Send(to, effect.Message, traceParent);
+            Send(to, effect.Message, trace);
     }
 
     /// <summary>Sends a PREPARE or a COMMIT to each of <paramref name="to"/>.</summary>
@@ -59,12 +60,12 @@ internal sealed class OutgoingEnvelopes(
         }
 
         if (withoutSession.Count > 0)
-            SendSigned(withoutSession, signer.Sign(vote), traceParent: null);
+            SendSigned(withoutSession, signer.Sign(vote), trace: default);
     }
 
     /// <summary>Sends a message to each of <paramref name="to"/>.</summary>
     /// <exception cref="ArgumentException">The message's sender is another replica.</exception>
-    public void Send(ReplicaSet to, IPeerMessage message, string? traceParent = null)
+    public void Send(ReplicaSet to, IPeerMessage message, ActivityContext trace = default)
     {
         var withoutSession = to;
         if (sessions is not null && EnvelopeEncoding.IsMaced(message.Kind))
@@ -84,19 +85,19 @@ internal sealed class OutgoingEnvelopes(
         if (message is PrePrepare own && to.Contains(own.Sender))
         {
             var proposal = new PrePrepare(own.View, own.Sequence, own.Batch, own.Sender, envelope);
-            sink.ToSelf(proposal, traceParent);
+            sink.ToSelf(proposal, trace);
             Flush(); // earlier messages leave first
-            sink.ToBackups(withoutSession.Without(own.Sender), proposal, traceParent);
+            sink.ToBackups(withoutSession.Without(own.Sender), proposal, trace);
             return;
         }
 
-        SendSigned(withoutSession, envelope, traceParent);
+        SendSigned(withoutSession, envelope, trace);
     }
 
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace = default)
     {
         Flush(to);
-        sink.ToReplica(to, envelope, traceParent);
+        sink.ToReplica(to, envelope, trace);
     }
 
     /// <summary>
@@ -279,18 +280,18 @@ internal sealed class OutgoingEnvelopes(
             var rest = new WireWriter(envelope.AsSpan(signed + EnvelopeEncoding.MacTagBytes));
             rest.WriteLength(payload.Length);
             rest.WriteBytes(payload.Span);
-            sink.ToReplica(replica, envelope, traceParent: null);
+            sink.ToReplica(replica, envelope, trace: default);
         }
 
         return withoutSession;
     }
 
-    private void SendSigned(ReplicaSet to, byte[] envelope, string? traceParent)
+    private void SendSigned(ReplicaSet to, byte[] envelope, ActivityContext trace)
     {
         foreach (var replica in to)
         {
             Flush(replica);
-            sink.ToReplica(replica, envelope, traceParent);
+            sink.ToReplica(replica, envelope, trace);
         }
     }
 
@@ -311,7 +312,7 @@ internal sealed class OutgoingEnvelopes(
         if (to.IsClient)
             sink.ToClient(to.Client, envelope);
         else
-            sink.ToReplica(to.Replica, envelope, traceParent: null);
+            sink.ToReplica(to.Replica, envelope, trace: default);
     }
 
     private Span<byte> Scratch(int bytes)

@@ -402,7 +402,7 @@ internal sealed class SessionKeys : IDisposable
                 if (to.IsClient)
                     sink.ToClient(to.Client, envelope);
                 else
-                    sink.ToReplica(to.Replica, envelope, traceParent: null);
+                    sink.ToReplica(to.Replica, envelope, trace: default);
             }
         }
     }

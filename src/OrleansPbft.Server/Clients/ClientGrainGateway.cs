@@ -3,7 +3,6 @@ using System.Threading.Channels;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -20,30 +19,24 @@ internal sealed record ClientGrainGateway(
     ILogger<ClientGrain> Log
 ) : ClientGateway(Epochs, Nodes)
 {
-    public RelayLimits Limits { get; } = new(Nodes.Clock);
+    public RelayLimits Limits { get; } = new();
 
     public override IClientLink Attach(IReplyReceiver replies) => new RelayedConnection(this, replies);
 }
 
 /// <summary>The limits that all relayed connections of a silo share. Thread-safe.</summary>
-internal sealed class RelayLimits(HostClock clock)
+internal sealed class RelayLimits
 {
     /// <summary>How many bytes of requests may wait in the queues of the client grains, which Orleans does not limit.</summary>
     public const int MaxWaitingBytes = 16 << 20;
 
-    private readonly TokenBucket _spans = TraceSampling.CreateLimiter();
     private long _waitingBytes;
+
+    public TraceLimiter Traces { get; } = new();
 
     public bool IsFull => Volatile.Read(ref _waitingBytes) >= MaxWaitingBytes;
 
     public void AddWaiting(int bytes) => Interlocked.Add(ref _waitingBytes, bytes);
-
-    /// <summary>Any client can claim that its request is traced, so only some requests in each second get a span.</summary>
-    public bool MayTrace()
-    {
-        lock (_spans)
-            return _spans.TryTake(clock.Now.Microseconds);
-    }
 }
 
 /// <summary>Joins one connection of the client port with its <see cref="ClientGrain"/>.</summary>
@@ -59,6 +52,7 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
     private volatile ChannelWriter<ArrivedReply>? _mailbox;
     private int _uses = 1; // a reference count: 1 for the open connection, plus 1 for each pending call
     private bool _hasFailed;
+    private (RequestId Request, ActivityContext Trace) _last; // the last request, and the context that it was given
 
     /// <summary>Reaches the replicas that the cluster had when the connection began.</summary>
     public ReplicaRouter Replicas { get; } = gateway.Routes.Of(gateway.Epoch);
@@ -69,25 +63,20 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
     /// </summary>
     public void CollectRepliesIn(ChannelWriter<ArrivedReply> mailbox) => _mailbox = mailbox;
 
-    /// <summary>Begins the span of relaying a request; null if the request is not traced.</summary>
-    public Activity? BeginSpan(string? traceParent) =>
-        Spans.TryRead(traceParent, out var parent) && gateway.Limits.MayTrace()
-            ? Spans
-                .Begin(PbftTelemetry.Source, SpanNames.Relay, ActivityKind.Server, parent)
-                ?.InGrain(GrainNames.Client)
-            : null;
-
     public void Register(ClientId client) => gateway.Router.Register(client, this);
 
     public void Unregister(ClientId client) => gateway.Router.Unregister(client, this);
 
-    public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
+    public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace, IClientMessage? opened)
     {
         gateway.Router.TryRegisterRequest(envelope, this);
 
         // A connection without a waiting call always has room, so a flood drops only the requests of busy connections.
-        if (!gateway.Limits.IsFull || Volatile.Read(ref _uses) == 1)
-            _ = RelayAsync(new(this, to, new(envelope, Envelope.FromClients, traceParent, opened)));
+        if (gateway.Limits.IsFull && Volatile.Read(ref _uses) > 1)
+            return;
+        var isRequest = EnvelopeEncoding.KindOf(envelope.Span) == MessageKind.Request;
+        var span = isRequest && PbftTelemetry.Source.HasListeners() ? BeginSpan(opened as Request, ref trace) : null;
+        _ = RelayAsync(new(this, to, new(envelope, Envelope.FromClients, trace, opened)), span);
     }
 
     public void Close() => Release();
@@ -103,7 +92,29 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
             socket.Send(from, envelope.Bytes);
     }
 
-    private async Task RelayAsync(RelayedRequest request)
+    /// <summary>Begins the span of relaying a request. If the client records no trace, this span is the root.</summary>
+    /// <param name="request">Null for a copy of the last request, which is for another replica.</param>
+    /// <param name="trace">The context that came with the request. It becomes the context to pass on.</param>
+    private Activity? BeginSpan(Request? request, ref ActivityContext trace)
+    {
+        var id = request?.Id ?? _last.Request;
+        if (trace == default && id == _last.Request)
+            trace = _last.Trace; // a retransmission begins no second trace
+        var span = gateway.Limits.Traces.TryAdmit(ref trace, mayBegin: true, gateway.Nodes.Clock.Now)
+            ? Spans.Begin(PbftTelemetry.Source, SpanNames.Relay, ActivityKind.Server, trace)
+            : null;
+        var isRoot = trace.SpanId == default && request is not null;
+        span?.InGrain(
+            GrainNames.Client,
+            isRoot ? CallSpans.NameOf(request!, gateway.Epoch.Cluster.Info.Services) : null
+        );
+        trace = Spans.ContextAfter(span, trace);
+        if (id != _last.Request)
+            _last = (id, trace);
+        return span;
+    }
+
+    private async Task RelayAsync(RelayedRequest request, Activity? span)
     {
         var bytes = CallBytes + request.Envelope.Bytes.Length;
         Interlocked.Increment(ref _uses);
@@ -119,6 +130,8 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
                 gateway.Log.RelayFailed(failure);
         }
 
+        if (span is not null)
+            Spans.End(span);
         gateway.Limits.AddWaiting(-bytes);
         Release();
     }

@@ -71,10 +71,7 @@ internal sealed class ClientGrainProxy(
         ArgumentNullException.ThrowIfNull(operations);
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse("a PbftClient");
-        return new(serviceName, [.. operations], Spans.CallersTraceParent(), siloKey)
-        {
-            Cancellation = cancellationToken,
-        };
+        return new(serviceName, [.. operations], Spans.CallersContext(), siloKey) { Cancellation = cancellationToken };
     }
 
     /// <summary>Calls the grain, and translates Orleans' exceptions into the exceptions of the PBFT client.</summary>

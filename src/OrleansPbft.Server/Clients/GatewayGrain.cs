@@ -32,7 +32,7 @@ internal sealed class GatewayGrain(CurrentEpoch epochs, GrainRoutes routes, Gate
         foreach (var replica in new ReplicaSet(to))
         {
             if (epoch.Callable.Contains(replica))
-                routes.Of(epoch).Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+                routes.Of(epoch).Deliver(replica, new(envelope, Envelope.FromClients, TraceContext.Parse(traceParent)));
         }
 
         return Task.CompletedTask;

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -52,13 +53,13 @@ internal sealed class GatewayTransport(
             ? grains.GetGrain<IGatewayGrain>(Volatile.Read(ref _gateway))
             : throw new SiloUnavailableException("No active silo has a replica.");
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (!Started.IsCompleted)
             return false;
         try
         {
-            Gateway.Send(to.Bits, envelope, traceParent, _listener).Ignore(); // the next poll detects a failed gateway
+            Gateway.Send(to.Bits, envelope, trace.ToTraceParent(), _listener).Ignore(); // the next poll detects a failed gateway
             return true;
         }
         catch (Exception) // there is no gateway, or the program's Orleans client has stopped
@@ -70,7 +71,7 @@ internal sealed class GatewayTransport(
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)
     {
         var ended = new CancellationTokenSource();
-        _ = Task.Run(() => PollAsync(client, new GuardedReceiver(receiver), ended.Token)); // handles its own exceptions
+        _ = Spans.RunUntraced(() => PollAsync(client, new GuardedReceiver(receiver), ended.Token)); // handles its own exceptions
         return new Attachment(ended);
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Threading.Channels;
 using OrleansPbft.Client;
 
@@ -24,12 +25,12 @@ internal sealed class GrainTransport(
 
     public string? Problem => stopped.IsCancellationRequested ? Stopping : null;
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (_receiver is not null && !replies.TryRegisterRequest(envelope, this))
             replies.Register(_client, this); // the router may have evicted the earlier registration
         foreach (var replica in to)
-            replicas.Deliver(replica, new(envelope, Envelope.FromClients, traceParent));
+            replicas.Deliver(replica, new(envelope, Envelope.FromClients, trace));
         return true;
     }
 

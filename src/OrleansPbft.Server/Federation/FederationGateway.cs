@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -21,10 +22,10 @@ internal sealed record FederationGateway(CurrentEpoch Epochs, SiloNodes Nodes, R
 
         public void Unregister(ClientId client) => gateway.Router.Unregister(client, this);
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace, IClientMessage? opened)
         {
             gateway.Router.TryRegisterRequest(envelope, this);
-            gateway.Nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, traceParent, opened));
+            gateway.Nodes.Own?.Deliver(new(envelope, IncomingEnvelope.FromClients, trace, opened));
         }
 
         public void Send(ReplicaId from, in Envelope envelope)

@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) : IPeers
 {
     public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) =>
-        links.Send(to, envelope.Bytes, envelope.TraceParent);
+        links.Send(to, envelope.Bytes, envelope.Trace);
 
     public void Broadcast(SignedProposal proposal)
     {

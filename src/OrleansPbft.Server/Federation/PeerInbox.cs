@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Node;
 
@@ -20,6 +21,6 @@ internal sealed class PeerInbox(ReplicaHost replica, SocketPoller? poller) : IPe
 
     public void Forget(ReplicaId from) => replica.Loop.Forget(from);
 
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        replica.Deliver(new(envelope, from.Index, traceParent));
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
+        replica.Deliver(new(envelope, from.Index, trace));
 }

@@ -46,38 +46,33 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
 
     public async Task<InProcess<BundleOutcome>> Submit(InProcess<ClientCall> call)
     {
-        Task<BundleOutcome> agreed;
-        using (Spans.Adopt(call.Value.TraceParent)) // SubmitAsync reads this span before its first await
-            agreed = ClientFor(call.Value).SubmitAsync(call.Value.Operations, call.Value.Cancellation);
-        return new(await agreed);
+        var client = ClientFor(call.Value);
+        using var caller = Spans.Adopt(call.Value.Trace);
+        return new(await client.SubmitAsync(call.Value.Operations, call.Value.Cancellation));
     }
 
     public async Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call)
     {
-        Task<BundleOutcome> agreed;
-        using (Spans.Adopt(call.Value.TraceParent))
-            agreed = ClientFor(call.Value).QueryAsync(call.Value.Operations, call.Value.Cancellation);
-        return new(await agreed);
+        var client = ClientFor(call.Value);
+        using var caller = Spans.Adopt(call.Value.Trace);
+        return new(await client.QueryAsync(call.Value.Operations, call.Value.Cancellation));
     }
 
     public Task Wait(InProcess<ClientCall> call) =>
         ClientFor(call.Value).WaitAsync(call.Value.Operations.Single(), call.Value.Cancellation);
 
-    public async Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex) =>
-        (await ClientFor(call.Value).GetReceiptAsync(ledgerIndex, call.Value.Cancellation)).ToString();
+    public async Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex)
+    {
+        var client = ClientFor(call.Value);
+        using var caller = Spans.Adopt(call.Value.Trace);
+        return (await client.GetReceiptAsync(ledgerIndex, call.Value.Cancellation)).ToString();
+    }
 
     public Task Relay(InProcess<RelayedRequest> request)
     {
         var (connection, replica, envelope) = request.Value;
-        using var span = connection.BeginSpan(envelope.TraceParent);
         connection.CollectRepliesIn(_mailbox.Writer);
-        connection.Replicas.Deliver(
-            replica,
-            envelope with
-            {
-                TraceParent = Spans.TraceParentOf(span) ?? envelope.TraceParent,
-            }
-        );
+        connection.Replicas.Deliver(replica, envelope);
         return Task.CompletedTask;
     }
 

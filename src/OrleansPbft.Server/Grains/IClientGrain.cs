@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using Orleans.Concurrency;
 
 namespace OrleansPbft.Server;
@@ -64,14 +65,14 @@ internal interface IClientGrain : IGrainWithStringKey
 /// <param name="Operations">
 /// At most <c>MaxOperationsPerRequest</c> operations, within <c>MaxRequestBytes</c>. Do not change them afterwards.
 /// </param>
-/// <param name="TraceParent">The W3C trace context of the caller's span; null for none.</param>
+/// <param name="Trace">The caller's trace context, which Orleans does not carry; default for none.</param>
 /// <param name="SiloKey">
 /// The silo's persistent client key, to sign the request with; null to use the activation's own key.
 /// </param>
 internal sealed record ClientCall(
     string? Service,
     ImmutableArray<ReadOnlyMemory<byte>> Operations,
-    string? TraceParent = null,
+    ActivityContext Trace = default,
     KeyPair? SiloKey = null
 )
 {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Orleans.Concurrency;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -26,9 +27,9 @@ internal interface ILeaderGrain : IGrainWithIntegerKey
 }
 
 /// <summary>A PRE-PREPARE that the primary has made durable and signed.</summary>
-internal sealed record SignedProposal(PrePrepare Message, ReplicaSet Backups, string? TraceParent)
+internal sealed record SignedProposal(PrePrepare Message, ReplicaSet Backups, ActivityContext Trace)
 {
     public ReplicaId Primary => Message.Sender;
 
-    public Envelope Envelope => new(Message.Envelope, Primary.Index, TraceParent);
+    public Envelope Envelope => new(Message.Envelope, Primary.Index, Trace);
 }

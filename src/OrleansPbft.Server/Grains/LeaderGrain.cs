@@ -35,7 +35,7 @@ internal sealed class LeaderGrain(IPeers peers, HostClock clock) : Grain, ILeade
         var (signed, began) = (proposal.Value, clock.Now);
         foreach (var backup in signed.Backups)
             peers.Send(signed.Primary, backup, signed.Envelope);
-        LeaderObserver.OnBroadcast(signed.Message, signed.TraceParent, began, clock.Now);
+        LeaderSpans.OnBroadcast(signed.Message, signed.Trace, began, clock.Now);
         return Task.CompletedTask;
     }
 }

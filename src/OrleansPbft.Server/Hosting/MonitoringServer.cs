@@ -44,6 +44,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
             .ConfigureResource(resource.Describe)
             .WithMetrics(static metrics => Export(metrics.AddMeter(PbftTelemetry.Name).AddRuntimeInstrumentation()));
         _server = builder.Build();
+        _server.UseHttpSampling(isStranger: static _ => true);
         _server.MapHealthApi();
         _server.MapPrometheusScrapingEndpoint(MetricsPath);
     }

@@ -78,6 +78,7 @@ public static class PbftEndpoints
 
     internal static void MapEndpoints(this WebApplication app, SiloServices silo)
     {
+        app.UseHttpSampling(static context => Caller.Of(context) is { IsOperator: false, IsApplication: false });
         app.UseBrowserHeaders();
         if (silo.Federation is not null)
             app.UseFederation(silo.Epochs);

@@ -7,8 +7,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Exports the traces and metrics of this silo. Each replica is a separate OpenTelemetry resource, so that a trace
-/// shows which replica did what.
+/// Exports the traces and metrics of this silo. A member's silo is one OpenTelemetry resource. In a local cluster each
+/// replica is a further resource, so that a trace shows which replica did what.
 /// </summary>
 internal sealed class SiloTelemetry(
     CurrentEpoch epochs,
@@ -32,6 +32,8 @@ internal sealed class SiloTelemetry(
         telemetry.ExportProcess(otlp, resource);
         if (otlp.Traces)
             telemetry.WithTracing(static traces => traces.AddAspNetCoreInstrumentation());
+        if (otlp.Traces && resource.Member is not null) // any replica id, because a new epoch may renumber the replica
+            telemetry.WithTracing(static traces => traces.AddSource(PbftTelemetry.AnyReplica));
         if (otlp.Metrics)
             telemetry.WithMetrics(static metrics => metrics.AddAspNetCoreInstrumentation());
     }
@@ -46,23 +48,14 @@ internal sealed class SiloTelemetry(
             return Task.CompletedTask;
         TraceSampling.Ratio = telemetry.SampleRatio;
         if (isPrinted)
-            _exports.Add(
-                TelemetryExport.Start(configuration, process =>
-                    process.ExportSpans(PbftTelemetry.Name, resource, byOtlp: false, onConsole: true)
-                )
-            );
-        var cluster = epochs.Cluster;
-        foreach (var replica in cluster.Hosted.DefaultIfEmpty(new(cluster.Options.Cluster.Replicas)))
+            _exports.Add(TelemetryExport.Start(configuration, static printed => printed.PrintSpans()));
+        if (otlp.Traces && resource.Member is null)
         {
-            _exports.Add(TelemetryExport.Start(configuration, own => own.ExportSpans(
-                        // A silo with one replica listens for any replica id, because a new epoch may renumber it.
-                        cluster.Hosted.Length > 1
-                            ? PbftTelemetry.SourceOf(replica).Name
-                            : PbftTelemetry.AnyReplica,
-                        resource.OfReplica(replica.Index),
-                        otlp.Traces,
-                        isPrinted
-                    )));
+            foreach (var replica in epochs.Cluster.Hosted)
+            {
+                var (source, own) = (PbftTelemetry.SourceOf(replica).Name, resource.OfReplica(replica.Index));
+                _exports.Add(TelemetryExport.Start(configuration, spans => spans.ExportSpans(source, own)));
+            }
         }
 
         return Task.CompletedTask;

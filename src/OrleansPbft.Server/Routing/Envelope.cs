@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 
@@ -13,10 +14,10 @@ namespace OrleansPbft.Server;
 [GenerateSerializer(IncludePrimaryConstructorParameters = false)]
 [Immutable]
 [Alias("OrleansPbft.Envelope")]
-internal readonly struct Envelope(
+internal struct Envelope(
     ReadOnlyMemory<byte> bytes,
     int origin,
-    string? traceParent = null,
+    ActivityContext trace = default,
     IMessage? verified = null
 )
 {
@@ -38,8 +39,16 @@ internal readonly struct Envelope(
     /// <summary>
     /// The envelope's W3C trace context, if any. The context is not signed, so it is only a hint for tracing.
     /// </summary>
+    [field: NonSerialized]
+    public ActivityContext Trace { get; private set; } = trace;
+
+    /// <summary>Only Orleans' serializer uses this. As on a link, the <c>tracestate</c> does not leave the process.</summary>
     [Id(2)]
-    public string? TraceParent { get; init; } = traceParent;
+    public string? TraceParent
+    {
+        readonly get => Trace.ToTraceParent();
+        set => Trace = TraceContext.Parse(value);
+    }
 
     /// <summary>
     /// The decoded message, if this process has verified the bytes for the receiving replica; otherwise null. This
@@ -48,5 +57,5 @@ internal readonly struct Envelope(
     [field: NonSerialized]
     public IMessage? Verified { get; } = verified;
 
-    public IncomingEnvelope ToIncoming() => new(Bytes, Origin, TraceParent, Verified);
+    public readonly IncomingEnvelope ToIncoming() => new(Bytes, Origin, Trace, Verified);
 }

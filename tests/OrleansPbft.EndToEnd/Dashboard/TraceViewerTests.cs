@@ -30,7 +30,7 @@ public sealed class TraceViewerTests(BrowserFixture browser)
         var login = said[said.IndexOf("http", StringComparison.Ordinal)..].Trim();
         await page.GotoAsync($"{login}&returnUrl=/traces");
 
-        var put = page.GetByText("put: KeyValueStore.Put");
+        var put = page.GetByText("console: KeyValueStore.Put").Nth(5); // the last, for which all code is compiled
         var error = page.GetByText("An unhandled error has occurred").Filter(new() { Visible = true });
 
         // Six programs start first, each with `dotnet run`. On two idle cores that takes half of the usual limit.

@@ -173,27 +173,20 @@ public sealed class TelemetryExportTests : IDisposable
     }
 
     /// <summary>
-    /// A replica has its own name, whatever the environment calls its process. All other attributes are those of the
-    /// process.
+    /// A replica of a local cluster has its own name, whatever the environment calls its process. All other attributes
+    /// are those of the process.
     /// </summary>
-    [Theory]
-    [InlineData(null, "1/replica-2")]
-    [InlineData(2, "1")]
-    public void A_replica_has_its_own_resource_attributes(int? replicaOfProcess, string instance)
+    [Fact]
+    public void A_replica_has_its_own_resource_attributes()
     {
-        var process = new TelemetryResource("silo")
-        {
-            InstanceId = "1",
-            Replica = replicaOfProcess,
-            Cluster = "cafe",
-        };
+        var process = new TelemetryResource("silo") { InstanceId = "1", Cluster = "cafe" };
         var builder = ResourceBuilder.CreateEmpty();
 
         process.OfReplica(2).Describe(builder);
 
         var attributes = builder.Build().Attributes.ToDictionary();
         Assert.Equal(
-            ("replica-2", instance, "cafe", 2L),
+            ("replica-2", "1/replica-2", "cafe", 2L),
             (
                 attributes["service.name"],
                 attributes["service.instance.id"],

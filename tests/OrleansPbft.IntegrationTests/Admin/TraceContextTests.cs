@@ -1,5 +1,4 @@
-using System.Diagnostics;
-using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.Admin.Tests;
 
@@ -8,6 +7,8 @@ public sealed class TraceContextTests
 {
     [Theory]
     [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01", true)]
+    [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-03", true)]
+    [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-02", false)]
     [InlineData("00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-00", false)]
     [InlineData("00-00000000000000000000000000000000-b7ad6b7169203331-01", false)]
     [InlineData("00-0af7651916cd43dd8448eb211c80319c-0000000000000000-01", false)]
@@ -17,7 +18,6 @@ public sealed class TraceContextTests
     [InlineData(null, false)]
     public void Only_the_context_of_a_recorded_span_is_followed(string? text, bool isFollowed)
     {
-        Assert.Equal(isFollowed, Spans.TryRead(text, out var context));
-        Assert.Equal(isFollowed, context.TraceFlags == ActivityTraceFlags.Recorded);
+        Assert.Equal(isFollowed, TraceContext.Parse(text).IsSampled());
     }
 }

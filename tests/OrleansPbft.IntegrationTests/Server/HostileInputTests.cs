@@ -23,7 +23,7 @@ public sealed class HostileInputTests
             {
                 await silo
                     .Grains.GetGrain<IReplicaGrain>(replica)
-                    .Deliver(new(bytes, Envelope.FromClients, "not a trace"));
+                    .Deliver(new(bytes, Envelope.FromClients) { TraceParent = "not a trace" });
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: 2));
                 await silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(bytes, origin: int.MaxValue));
             }

@@ -31,7 +31,7 @@ public sealed class MaintenanceTraceTests : IDisposable
         await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var session = silo.Connect();
         var client = RecordedContext();
-        session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
+        session.Trace = client;
 
         session.SendTo(2, session.Signer.SignRequest(session.Session, 1, [new byte[] { 1 }]).Envelope);
         await TestSilo.Eventually(() => Task.FromResult(Named("reply").Length == 4));
@@ -67,7 +67,7 @@ public sealed class MaintenanceTraceTests : IDisposable
         await session.SubmitAsync([0]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
         var client = RecordedContext();
-        session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
+        session.Trace = client;
         silo.Peers.Silent = ReplicaSet.Empty.With(new(0));
 
         await session.SubmitAsync([1]);

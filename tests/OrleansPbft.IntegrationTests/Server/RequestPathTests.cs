@@ -137,7 +137,7 @@ public sealed class RequestPathTests
         };
         var socket = new CountingReceiver();
         var link = silo.Services.GetRequiredService<IClientGateway>().Attach(socket);
-        link.Deliver(new(0), new byte[1], null, null);
+        link.Deliver(new(0), new byte[1], default, null);
         var activation = await relayed.Task.InTime();
         activation.Deactivate(new(DeactivationReasonCode.ApplicationRequested, "A test."), Cancelled);
         await activation.Deactivated.InTime();
@@ -172,8 +172,8 @@ public sealed class RequestPathTests
         _calls.Handle = (name, call) => name == "ClientGrain.Relay" ? released.Task : call.Invoke();
 
         for (var i = 0; i < 20; i++)
-            flooding.Deliver(new(0), envelope, null, null);
-        other.Deliver(new(0), envelope, null, null);
+            flooding.Deliver(new(0), envelope, default, null);
+        other.Deliver(new(0), envelope, default, null);
         flooding.Close();
         other.Close();
         released.SetResult();

@@ -34,7 +34,7 @@ public sealed class TelemetryTests
         await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var session = silo.Connect(retransmitAfter: SafetyNet.Limit);
 
-        session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-01";
+        session.Trace = client;
         var accepted = await session.SubmitAsync([1], [2]);
         await TestSilo.Eventually(() =>
             Task.FromResult(Phases.All(phase => spans.Count(span => span.OperationName == phase) == 4))
@@ -80,7 +80,7 @@ public sealed class TelemetryTests
         );
         await using var outside = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, cancelled);
         using var caller = Client.Spans.Adopt(
-            $"00-{ActivityTraceId.CreateRandom()}-{ActivitySpanId.CreateRandom()}-01"
+            new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded)
         )!;
         var spans = new ConcurrentQueue<Activity>();
         using var listener = Listen(caller.TraceId, spans);
@@ -116,7 +116,7 @@ public sealed class TelemetryTests
         await using var silo = await TestSilo.StartAsync(configure: TestSilo.BePatient);
         var session = silo.Connect(retransmitAfter: SafetyNet.Limit);
 
-        session.TraceParent = $"00-{client.TraceId}-{client.SpanId}-00";
+        session.Trace = client;
         await session.SubmitAsync([1]);
         await silo.Converge(silo.Cluster.Options.Cluster.All);
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -170,7 +171,7 @@ internal static class ClientScenarios
             _client.OnConnected(epoch.Options.Cluster.All);
         }
 
-        public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             Interleave();
             if (State != TransportState.Connected)

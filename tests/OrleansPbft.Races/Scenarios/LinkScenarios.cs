@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Reflection;
 using Microsoft.AspNetCore.Http;
@@ -163,8 +164,12 @@ internal static class LinkScenarios
 
         public void Unregister(ClientId client) => _registered.Remove(client);
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened) =>
-            Assert(envelope.Span.SequenceEqual(Request.Envelope.Span), "The request was changed.");
+        public void Deliver(
+            ReplicaId to,
+            ReadOnlyMemory<byte> envelope,
+            ActivityContext trace,
+            IClientMessage? opened
+        ) => Assert(envelope.Span.SequenceEqual(Request.Envelope.Span), "The request was changed.");
 
         public void Dispose() => _turns.Dispose();
     }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -202,14 +203,14 @@ internal static class NodeScenarios
             return RejectReason.None;
         }
 
-        public void Send(ReplicaSet to, in Effect effect, string? traceParent)
+        public void Send(ReplicaSet to, in Effect effect, ActivityContext trace)
         {
             Assert(_unflushed == 0, "A message left before its record was durable.");
             if (effect.IsVote)
                 Prepares.Add(effect.Vote.Sequence.Value);
         }
 
-        public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
             throw new NotSupportedException();
 
         public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads) =>

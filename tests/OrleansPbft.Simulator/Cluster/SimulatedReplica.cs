@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
@@ -199,7 +200,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
             );
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         Send(to.Index, envelope);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
@@ -236,7 +237,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
             _cluster.Observer.OnEffect(this, effect);
     }
 
-    string? ILoopObserver.OnPerforming(Instant now, in Effect effect)
+    ActivityContext ILoopObserver.OnPerforming(Instant now, in Effect effect)
     {
         if (
             effect is
@@ -254,7 +255,7 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
             OrderAgain(effect.Request!, TimeSpan.FromMilliseconds(random.Between(1, 200)));
         }
 
-        return null;
+        return default;
     }
 
     void ILoopObserver.OnSending(Instant now, ReplicaSet to, in Effect effect) =>

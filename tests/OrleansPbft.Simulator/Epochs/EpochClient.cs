@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -139,7 +140,7 @@ internal sealed class EpochClient : IEnvelopeSink
     public void AskForReceipt(long index)
     {
         _poll = new(_run, _route.Cluster, _signer, ++_reads, index);
-        _route.Transport.Send(_route.Cluster.Cluster.All, _poll.Message.Envelope, traceParent: null);
+        _route.Transport.Send(_route.Cluster.Cluster.All, _poll.Message.Envelope, trace: default);
         _run.Thief?.ForgeEntry(Configuration, _poll.Message, index);
     }
 
@@ -159,8 +160,8 @@ internal sealed class EpochClient : IEnvelopeSink
         Advance(ReadAction.Resend);
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        _route.Transport.Send(ReplicaSet.Empty.With(to), envelope, traceParent);
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
+        _route.Transport.Send(ReplicaSet.Empty.With(to), envelope, trace);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope)
     {
@@ -245,7 +246,7 @@ internal sealed class EpochClient : IEnvelopeSink
             {
                 case ClientEffectKind.Send when _call is { } call:
                     var request = _signer.SignRequest(_session.Id, effect.Number, call.Operations);
-                    _route.Transport.Send(effect.To, request.Envelope, traceParent: null);
+                    _route.Transport.Send(effect.To, request.Envelope, trace: default);
                     _run.Thief?.Answer(Configuration, request);
                     break;
                 case ClientEffectKind.WakeAt:
@@ -295,7 +296,7 @@ internal sealed class EpochClient : IEnvelopeSink
 
         if (step == ReadAction.Resend)
         {
-            _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, traceParent: null);
+            _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, trace: default);
             _run.Thief?.Answer(Configuration, message);
         }
 
@@ -313,7 +314,7 @@ internal sealed class EpochClient : IEnvelopeSink
 
         public string? Problem => null;
 
-        public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             foreach (var replica in to)
                 run.Send(address, run.MemberOf(epoch, replica).Address, envelope);

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
@@ -155,7 +156,7 @@ internal sealed class ReplicaProbe : IEnvelopeSink, ILoopObserver
         }
     }
 
-    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         _run.Send(_silo.Address, _run.MemberOf(File.Current, to).Address, envelope);
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
@@ -83,7 +84,7 @@ internal sealed class MacWire(
 
     private sealed class ClientSink(MacWire wire, int address) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             wire._network?.Send(address, to.Index, envelope);
             wire.Report.Count(Occurrence.SessionKeysSaid);

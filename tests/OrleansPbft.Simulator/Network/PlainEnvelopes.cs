@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -6,15 +7,15 @@ namespace OrleansPbft.Simulator.Network;
 /// <summary>Sends a replica's messages over a <see cref="PlainWire"/>, each by itself and at once.</summary>
 internal sealed class PlainEnvelopes(PlainWire wire, IEnvelopeSink sink) : IOutgoingEnvelopes
 {
-    public void Send(ReplicaSet to, in Effect effect, string? traceParent)
+    public void Send(ReplicaSet to, in Effect effect, ActivityContext trace)
     {
         var envelope = wire.Sign(effect);
         foreach (var replica in to)
-            sink.ToReplica(replica, envelope, traceParent);
+            sink.ToReplica(replica, envelope, trace);
     }
 
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
-        sink.ToReplica(to, envelope, traceParent);
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
+        sink.ToReplica(to, envelope, trace);
 
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads)
     {

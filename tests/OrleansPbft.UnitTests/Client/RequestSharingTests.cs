@@ -228,7 +228,8 @@ public sealed class RequestSharingTests : IAsyncDisposable
                 [ClientUnderTest.Bytes($"{name}")],
                 default,
                 Timeout.InfiniteTimeSpan,
-                activity: null
+                activity: null,
+                trace: default
             )),
         ];
         var request = new OpenRequest(session: null!, number: 1, calls);

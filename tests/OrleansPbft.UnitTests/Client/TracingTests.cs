@@ -57,7 +57,7 @@ public sealed class TracingTests : IDisposable
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
-        Assert.Equal(request.Id, sent.TraceParent);
+        Assert.Equal(request.Context, sent.Trace);
         Assert.Equal(
             (default, 7L, 0L, 1),
             (
@@ -109,7 +109,7 @@ public sealed class TracingTests : IDisposable
     }
 
     [Fact]
-    public async Task A_request_that_is_not_sampled_has_no_span_and_sends_no_trace_context()
+    public async Task A_request_that_is_not_sampled_has_no_span_and_tells_the_replicas_so()
     {
         TraceSampling.Ratio = 0;
         await using var test = new ClientUnderTest();
@@ -117,8 +117,20 @@ public sealed class TracingTests : IDisposable
         test.Reply(sent, ReplyStatus.Executed, replicas: [0, 1]);
         await task.InTime();
 
-        Assert.Null(sent.TraceParent);
+        Assert.Equal(TraceSampling.NotSampled, sent.Trace);
         Assert.Empty(_spans);
+    }
+
+    [Fact]
+    public async Task A_client_that_nobody_listens_to_passes_its_callers_context_on()
+    {
+        await using var test = new ClientUnderTest();
+        using var outer = _app.StartActivity("caller")!;
+        _listener.Dispose();
+
+        var (_, sent) = await test.SubmitNextAsync();
+
+        Assert.Equal(outer.Context, sent.Trace);
     }
 
     [Fact]
@@ -133,7 +145,7 @@ public sealed class TracingTests : IDisposable
         await task.InTime();
 
         var request = Assert.Single(_spans, static span => span.OperationName == "client");
-        Assert.Equal(sent.TraceParent, again.TraceParent);
+        Assert.Equal(sent.Trace, again.Trace);
         var happened = Assert.Single(request.Events);
         Assert.Equal(
             ("retransmission", "0,1,2,3"),

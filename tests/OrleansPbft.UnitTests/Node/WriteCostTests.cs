@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
@@ -271,7 +272,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
 
     private sealed class Sink(WriteCostTests cluster, int from) : IEnvelopeSink
     {
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
             cluster._network.Enqueue((from, SessionParty.Of(to), envelope));
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>

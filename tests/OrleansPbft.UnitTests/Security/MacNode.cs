@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
@@ -67,10 +68,10 @@ internal sealed class MacNode(MacCluster cluster, SessionParty party, KeyPair ke
         return reason;
     }
 
-    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         cluster.Post(party, SessionParty.Of(to), envelope);
 
-    public void ToSelf(PrePrepare proposal, string? traceParent) => Proposed.Add(proposal);
+    public void ToSelf(PrePrepare proposal, ActivityContext trace) => Proposed.Add(proposal);
 
     public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>
         cluster.Post(party, SessionParty.Of(to), envelope);

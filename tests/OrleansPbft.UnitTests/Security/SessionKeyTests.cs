@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Security.Tests;
@@ -417,7 +418,7 @@ public sealed class SessionKeyTests
     {
         public List<byte[]> Envelopes { get; } = [];
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
             Envelopes.Add(envelope.ToArray());
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>

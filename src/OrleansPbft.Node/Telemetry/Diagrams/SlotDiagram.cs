@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -86,7 +85,7 @@ internal sealed class SlotDiagram
             Requests = Batch?.Requests,
             Client = client,
             TraceId = _known
-                .Select(static slot => SampledTraceOf(slot.TraceParent))
+                .Select(static slot => slot.TraceId?.ToString())
                 .FirstOrDefault(static id => id is not null),
             Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.CompletionQuorum,
         };
@@ -185,12 +184,6 @@ internal sealed class SlotDiagram
     private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
 
     private string Failure => Batch is { Trial.HasFailure: true } ? "; a call failed without effect" : "";
-
-    private static string? SampledTraceOf(string? traceParent) =>
-        ActivityContext.TryParse(traceParent, null, out var trace)
-        && trace.TraceFlags.HasFlag(ActivityTraceFlags.Recorded)
-            ? trace.TraceId.ToString()
-            : null;
 
     private bool IsOfView(long at, long view) => at != 0 && view == _view.Number;
 

@@ -97,7 +97,7 @@ internal sealed class ReplicaTimelines
                 return;
             }
 
-            if (kind == InputKind.PrePrepare && !OnProposed(arrival.Input.PrePrepare, arrival.TraceParent, at))
+            if (kind == InputKind.PrePrepare && !OnProposed(arrival.Input.PrePrepare, arrival.Trace, at))
                 return;
             if (
                 kind == InputKind.NewView
@@ -387,14 +387,13 @@ internal sealed class ReplicaTimelines
     /// Records a proposal. Returns false if the proposal is not from the primary of the current view, so that the
     /// primary of a later view cannot overwrite the timeline.
     /// </summary>
-    private bool OnProposed(PrePrepare proposal, string? traceParent, long at)
+    private bool OnProposed(PrePrepare proposal, ActivityContext trace, long at)
     {
         if (proposal.View.Number != _view || proposal.Sender != _cluster.PrimaryOf(proposal.View))
             return false;
         if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } slot)
             return false;
-        var isRecorded = slot.OnProposed(_view, traceParent, at) && traceParent is not null && _source.HasListeners();
-        if (isRecorded && Spans.TryRead(traceParent, out var trace) && _budget.TryTake(at))
+        if (slot.OnProposed(_view, trace, at) && trace.IsSampled() && _source.HasListeners() && _budget.TryTake(at))
             slot.Trace = trace;
         return true;
     }

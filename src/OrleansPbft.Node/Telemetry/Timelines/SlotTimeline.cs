@@ -65,8 +65,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// <summary>Whether the first reply was sent normally, or was changed or withheld by an injected fault.</summary>
     public ReplyFate ReplyFate { get; set; }
 
-    /// <summary>The trace context that came with the proposal; null for none.</summary>
-    public string? TraceParent { get; set; }
+    /// <summary>The id of the sampled trace that came with the proposal, even if this replica records no span.</summary>
+    public ActivityTraceId? TraceId { get; private set; }
 
     /// <summary>
     /// The span in which the primary ordered the batch, which is the parent of the phases' spans; default if they are
@@ -83,13 +83,13 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// Begins the first phase, when the primary's proposal arrives. Returns false for a copy, and for a proposal that
     /// comes too late.
     /// </summary>
-    public bool OnProposed(long view, string? traceParent, long at)
+    public bool OnProposed(long view, ActivityContext trace, long at)
     {
         if (ExecutedAt != 0 || (PhaseBeganAt != 0 && view <= View))
             return false;
         View = view;
         PhaseBeganAt = at;
-        TraceParent = traceParent;
+        TraceId = trace.IsSampled() ? trace.TraceId : null;
         Trace = default;
         PrePreparedAt = 0;
         PreparedAt = 0;
@@ -183,7 +183,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         First = default;
         ReplyHash = 0;
         ReplyFate = ReplyFate.Sent;
-        TraceParent = null;
+        TraceId = null;
         Trace = default;
         _operationLength = 0;
     }

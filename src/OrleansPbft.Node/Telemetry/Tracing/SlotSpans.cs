@@ -33,9 +33,7 @@ internal static class SlotSpans
         );
         if (span is null)
             return null;
-        span.InGrain(grain).SetTag(PbftTelemetry.Replica, replica.Index);
-        if (operation is not null)
-            span.DisplayName += $" {operation}";
+        span.InGrain(grain, operation).SetTag(PbftTelemetry.Replica, replica.Index);
         span.SetTag(PbftTelemetry.View, phase.View);
         span.SetTag(PbftTelemetry.Sequence, phase.Sequence);
         span.SetTag(PbftTelemetry.BatchSize, phase.BatchSize);

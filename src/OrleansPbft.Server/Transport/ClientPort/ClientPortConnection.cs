@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.WebSockets;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -265,7 +266,7 @@ internal sealed class ClientPortConnection(
         while (_frames < FramesPerTurn)
         {
             _frames++;
-            LinkNotice.TryReadTrace(ref frames, out var traceParent);
+            LinkNotice.TryReadTrace(ref frames, out var trace);
             var reason = LinkFrame.TryRead(
                 ref frames,
                 _limits.Replicas,
@@ -279,7 +280,7 @@ internal sealed class ClientPortConnection(
                 return CloseCause.BadFrame;
             }
 
-            reason = TryAdmit(to, envelope, traceParent);
+            reason = TryAdmit(to, envelope, trace);
             if (reason != RejectReason.None)
             {
                 var wait = budget.Take(time.GetTimestamp());
@@ -302,7 +303,7 @@ internal sealed class ClientPortConnection(
     /// <summary>
     /// Hands an authentic request or read to its replica. Drops anything else and returns the reason.
     /// </summary>
-    private RejectReason TryAdmit(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    private RejectReason TryAdmit(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (!gateway.Serves(to))
             return RejectReason.SenderNotInCluster;
@@ -346,7 +347,7 @@ internal sealed class ClientPortConnection(
         caller.Connection.Place?.Use(isProven: true);
         if (_lastKind != MessageKind.SessionKey)
             metrics.OnRequest(); // before Deliver, as the answer may come at once
-        _link.Deliver(to, _lastEnvelope, traceParent, opened);
+        _link.Deliver(to, _lastEnvelope, trace, opened);
         if (gateway.Charge(to, _lastClient, time.GetElapsedTime(began)) is var wait && wait >= MinPause)
         {
             BeginPause(wait);

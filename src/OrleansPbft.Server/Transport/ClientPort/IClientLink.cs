@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -22,9 +23,9 @@ internal interface IClientLink
     /// <param name="envelope">
     /// The bytes of an authenticated REQUEST, or of a READ. The caller does not modify the bytes afterwards.
     /// </param>
-    /// <param name="traceParent">The envelope's W3C trace context, or null. The context is not authenticated.</param>
+    /// <param name="trace">The envelope's W3C trace context, or default. The context is not authenticated.</param>
     /// <param name="opened">The decoded message, if the envelope was verified for this replica; otherwise null.</param>
-    void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened);
+    void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace, IClientMessage? opened);
 
     /// <summary>Says that the connection has ended. Nothing is called afterwards.</summary>
     void Close() { }

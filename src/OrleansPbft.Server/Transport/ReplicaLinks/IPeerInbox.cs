@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
@@ -23,8 +24,8 @@ internal interface IPeerInbox
     /// The peer, proven by its certificate. The envelope itself may be authenticated by another replica.
     /// </param>
     /// <param name="envelope">The envelope. The caller does not modify the bytes afterwards.</param>
-    /// <param name="traceParent">The envelope's W3C trace context, or null. The context is not authenticated.</param>
-    void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent);
+    /// <param name="trace">The envelope's W3C trace context, or default. The context is not authenticated.</param>
+    void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, ActivityContext trace);
 
     /// <summary>Notes that the link to this peer was lost, and that nobody listens at its address now.</summary>
     void OnGone(ReplicaId peer);

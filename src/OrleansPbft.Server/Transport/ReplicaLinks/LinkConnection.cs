@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.ComponentModel;
+using System.Diagnostics;
 using System.Net.Security;
 using System.Runtime.CompilerServices;
 using System.Security.Authentication;
@@ -145,7 +146,7 @@ internal sealed class LinkConnection
             ? (_tcp as PolledStream)?.ContinueOn(poller, _link.ThreadShare)
             : null;
         var frame = new byte[LinkFrame.BytesOf(MaxNoticeBytes)];
-        string? traceParent = null;
+        ActivityContext trace = default;
         while (!_isClosed)
         {
             await ReadAsync(frame.AsMemory(0, LinkFrame.HeaderBytes));
@@ -157,7 +158,7 @@ internal sealed class LinkConnection
             {
                 await ReadAsync(frame.AsMemory(LinkFrame.HeaderBytes, (int)length));
                 var notice = frame.AsMemory(0, LinkFrame.BytesOf((int)length));
-                if (OnNotice(notice, ref peerEpoch, out traceParent) is { } end)
+                if (OnNotice(notice, ref peerEpoch, out trace) is { } end)
                     return end;
                 await IgnoreAsync(notice.Length);
                 continue;
@@ -174,8 +175,8 @@ internal sealed class LinkConnection
 
             if (to != route.Self.Replica.Index)
                 return (LinkEnd.BadFrame, $"it sent a frame for replica {to} to replica {route.Self.Replica.Index}");
-            _link.Deliver(route, envelope, traceParent);
-            (traceParent, _ignoredBytes) = (null, 0);
+            _link.Deliver(route, envelope, trace);
+            (trace, _ignoredBytes) = (default, 0);
             while (!route.Inbox.HasRoom(route.Peer) && route == _link.Route && !_isClosed)
             {
                 Volatile.Write(ref _ticksSinceRead, 0); // pausing our reads must not make the peer seem silent
@@ -186,10 +187,14 @@ internal sealed class LinkConnection
         return null;
     }
 
-    private (LinkEnd End, string Why)? OnNotice(ReadOnlyMemory<byte> frame, ref long peerEpoch, out string? traceParent)
+    private (LinkEnd End, string Why)? OnNotice(
+        ReadOnlyMemory<byte> frame,
+        ref long peerEpoch,
+        out ActivityContext trace
+    )
     {
         var reader = new WireReader(frame);
-        if (LinkNotice.TryReadTrace(ref reader, out traceParent))
+        if (LinkNotice.TryReadTrace(ref reader, out trace))
             return null;
         var notice = frame.Span[LinkFrame.HeaderBytes..];
         switch (notice)

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.CodeAnalysis;
 using System.Net;
 using System.Net.Security;
@@ -110,10 +111,10 @@ internal sealed class ReplicaLink(
     }
 
     /// <summary>Queues an envelope. If there is no room, the oldest ones are dropped.</summary>
-    public void Send(ReadOnlyMemory<byte> envelope, string? traceParent)
+    public void Send(ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         int dropped;
-        var notice = traceParent is null ? null : LinkNotice.OfTrace(traceParent);
+        var notice = LinkNotice.OfTrace(trace);
         lock (_gate)
         {
             dropped = _pump.AddDroppingOldest(_route.Peer, envelope, notice);
@@ -127,9 +128,9 @@ internal sealed class ReplicaLink(
             metrics.OnDropped(_route.Peer.Index, dropped);
     }
 
-    public void Deliver(LinkRoute route, byte[] envelope, string? traceParent)
+    public void Deliver(LinkRoute route, byte[] envelope, ActivityContext trace)
     {
-        route.Inbox.Deliver(route.Peer, envelope, traceParent);
+        route.Inbox.Deliver(route.Peer, envelope, trace);
         metrics.OnReceived(LinkFrame.BytesOf(envelope.Length));
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
@@ -119,15 +120,15 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// </summary>
     /// <param name="to">The peer.</param>
     /// <param name="envelope">The envelope. It must not change any more.</param>
-    /// <param name="traceParent">The W3C trace context it belongs to, or null.</param>
+    /// <param name="trace">The W3C trace context it belongs to, or default.</param>
     /// <exception cref="ArgumentException"><paramref name="to"/> is this replica.</exception>
-    public void Send(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent = null)
+    public void Send(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace = default)
     {
         if (_current is not { } current)
             return;
         var link = current.Links[to.Index]
             ?? throw new ArgumentException($"{to} is this silo's own replica.", nameof(to));
-        link.Send(envelope, traceParent);
+        link.Send(envelope, trace);
     }
 
     /// <summary>

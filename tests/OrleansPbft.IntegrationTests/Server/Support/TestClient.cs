@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
@@ -50,7 +51,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     public ClientSigner Signer => _signer;
 
     /// <summary>The trace context of its requests.</summary>
-    public string? TraceParent { get; set; }
+    public ActivityContext Trace { get; set; }
 
     /// <summary>All replies so far that were authentic.</summary>
     public Reply[] Received
@@ -83,7 +84,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
     }
 
     public void SendTo(int replica, ReadOnlyMemory<byte> envelope) =>
-        _ = _silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(envelope, Envelope.FromClients, TraceParent));
+        _ = _silo.Grains.GetGrain<IReplicaGrain>(replica).Deliver(new(envelope, Envelope.FromClients, Trace));
 
     public void Send(ReplicaId from, in Envelope envelope)
     {
@@ -101,7 +102,7 @@ internal sealed class TestClient : IReplySink, IEnvelopeSink, IDisposable
         }
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         SendTo(to.Index, envelope);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) =>

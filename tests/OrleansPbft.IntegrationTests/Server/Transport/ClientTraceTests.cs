@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Net.WebSockets;
 using System.Text;
 using OrleansPbft.Client;
@@ -11,7 +12,9 @@ namespace OrleansPbft.Server.Tests.Transport;
 /// </summary>
 public sealed class ClientTraceTests
 {
-    private const string Trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
+    private const string Trace = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-03";
+
+    private static readonly ActivityContext Context = ActivityContext.Parse(Trace, traceState: null);
 
     [Fact]
     public async Task A_request_carries_its_trace_context()
@@ -21,23 +24,19 @@ public sealed class ClientTraceTests
         await ConnectAsync(transport);
 
         Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Signer.SignSmall(1).Envelope, Trace)
+            transport.Send(ReplicaSet.Empty.With(new(0)).With(new(2)), port.Signer.SignSmall(1).Envelope, Context)
         );
-        Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(2).Envelope, traceParent: null)
-        );
-        Assert.True(
-            transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(3).Envelope, "not a trace context")
-        );
+        Assert.True(transport.Send(ReplicaSet.Empty.With(new(1)), port.Signer.SignSmall(2).Envelope, trace: default));
 
-        for (var i = 0; i < 4; i++)
+        for (var i = 0; i < 3; i++)
             await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
-        Assert.Equal([Trace, Trace, null, null], port.Node.Traces);
+        Assert.Equal([Trace, Trace, null], port.Node.Traces);
     }
 
     /// <summary>Whatever text is in place of a trace context, the request is the same with it or without it.</summary>
     [Theory]
     [InlineData("00-00000000000000000000000000000000-0000000000000000-01")]
+    [InlineData("\u001b0-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01")]
     [InlineData("zz-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-zz")]
     [InlineData("                                                       ")]
     public async Task A_request_with_an_invalid_trace_context_is_still_delivered(string text)
@@ -48,13 +47,12 @@ public sealed class ClientTraceTests
         await PortUnderTest.SendAsync(socket, (byte[])[.. Notice(text), .. port.RequestFrame(1)]);
 
         await port.Node.Delivered.Reader.ReadAsync(TestContext.Current.CancellationToken).InTime();
-        Assert.Equal([text], port.Node.Traces);
+        Assert.Equal([null], port.Node.Traces);
     }
 
     /// <summary>Bytes that are neither a frame nor a notice end the connection. The next client is served.</summary>
     [Theory]
     [InlineData("a notice of another length")]
-    [InlineData("a notice that steers a terminal")]
     [InlineData("a notice behind a notice")]
     [InlineData("a notice and nothing behind it")]
     [InlineData("a notice of what only silos say")]
@@ -65,7 +63,6 @@ public sealed class ClientTraceTests
         byte[] message = what switch
         {
             "a notice of another length" => [.. Notice(Trace + "0"), .. port.RequestFrame(1)],
-            "a notice that steers a terminal" => [.. Notice("\u001b" + Trace[1..]), .. port.RequestFrame(1)],
             "a notice behind a notice" => [.. Notice(Trace), .. Notice(Trace), .. port.RequestFrame(1)],
             "a notice and nothing behind it" => Notice(Trace),
             _ => [.. Frame(LinkNotice.OfNotListed(new(7))), .. port.RequestFrame(1)],

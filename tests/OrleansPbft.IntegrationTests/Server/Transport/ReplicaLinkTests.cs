@@ -24,7 +24,7 @@ public sealed class ReplicaLinkTests : IDisposable
         await one.Log.LineAsync("The link to replica 0 at");
 
         for (var i = 0; i < 1000; i++)
-            zero.Links.Send(R1, BitConverter.GetBytes(i), i == 500 ? Trace : null);
+            zero.Links.Send(R1, BitConverter.GetBytes(i), TraceContext.Parse(i == 500 ? Trace : null));
         one.Links.Send(R0, new byte[] { 7 });
 
         for (var i = 0; i < 1000; i++)

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -47,7 +48,7 @@ internal sealed class MacReplicas : IClientTransport, IDisposable
     /// <summary>The reasons why replicas dropped envelopes.</summary>
     public List<RejectReason> Rejected { get; } = [];
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         var isOrdered = envelope.Span[1] == (byte)MessageKind.Request; // then all replicas get it from the primary
         lock (_gate)
@@ -155,7 +156,7 @@ internal sealed class MacReplicas : IClientTransport, IDisposable
             }
         }
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent)
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
         {
             // There are no peers here.
         }

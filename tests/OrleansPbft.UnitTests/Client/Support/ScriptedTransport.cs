@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Text;
 using System.Threading.Channels;
 using OrleansPbft.Core;
@@ -12,7 +13,7 @@ internal sealed record Sent(
     ReplicaSet To,
     ReadOnlyMemory<byte> Envelope,
     bool IsRead = false,
-    string? TraceParent = null
+    ActivityContext Trace = default
 )
 {
     /// <summary>The operations of a request, as texts.</summary>
@@ -35,7 +36,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
     /// <summary>Sees every request on the sender's thread. The replies that it returns are delivered at once.</summary>
     public Func<Sent, IEnumerable<byte[]>>? Answer { get; set; }
 
-    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (State != TransportState.Connected)
             return false;
@@ -44,7 +45,7 @@ internal sealed class ScriptedTransport(WireLimits limits) : IClientTransport
             return true; // session keys are ignored, so these replicas sign their replies
         var sent = (frame.Kind == MessageKind.Read ? ReadOf(frame, to) : RequestOf(frame, to)) with
         {
-            TraceParent = traceParent,
+            Trace = trace,
         };
         if (Answer is null)
             Assert.True(_sent.Writer.TryWrite(sent));

@@ -160,20 +160,19 @@ public sealed class FrameTests
     }
 
     /// <summary>
-    /// A trace notice is 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII (docs/reference/wire-format.md). It must not
-    /// contain terminal control characters.
+    /// A trace notice is 56, 0, 0, 0 ‖ 255 ‖ 2 ‖ the trace parent in ASCII (docs/reference/wire-format.md).
     /// </summary>
     [Fact]
     public void A_trace_is_read_as_a_trace_and_never_as_an_envelope()
     {
         const string Parent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01";
-        var message = Frame(LinkNotice.OfTrace(Parent)!, to: LinkNotice.Replica);
+        var message = Frame(LinkNotice.OfTrace(TraceContext.Parse(Parent))!, to: LinkNotice.Replica);
         var reader = new WireReader(message);
         var asFrame = new WireReader(message);
 
         Assert.Equal([56, 0, 0, 0, 255, 2, (byte)'0'], message[..7]);
         Assert.True(LinkNotice.TryReadTrace(ref reader, out var told));
-        Assert.Equal((Parent, 0), (told, reader.Remaining));
+        Assert.Equal((Parent, 0), (told.ToTraceParent(), reader.Remaining));
         Assert.Equal(
             RejectReason.SenderNotInCluster,
             LinkFrame.TryRead(ref asFrame, ClusterSize.MaxReplicas, 100, out _, out _)
@@ -182,11 +181,10 @@ public sealed class FrameTests
             ExpectNone(message[..length]);
         for (var i = 0; i < 6; i++)
             ExpectNone(With(i, (byte)(message[i] ^ 4)));
-        foreach (var steering in new byte[] { 0, 27, 31, 127, 128, 255 })
-            ExpectNone(With(20, steering));
-        Assert.Null(LinkNotice.OfTrace(Parent[1..]));
-        Assert.Null(LinkNotice.OfTrace(Parent + "0"));
-        Assert.Null(LinkNotice.OfTrace("é" + Parent[1..]));
+        var malformed = new WireReader(With(20, 27));
+        Assert.True(LinkNotice.TryReadTrace(ref malformed, out told));
+        Assert.Equal(default, told);
+        Assert.Null(LinkNotice.OfTrace(default));
 
         byte[] With(int at, byte value)
         {
@@ -199,7 +197,7 @@ public sealed class FrameTests
         {
             var reader = new WireReader(bytes);
             Assert.False(LinkNotice.TryReadTrace(ref reader, out var none));
-            Assert.Equal((0, null), (reader.Position, none));
+            Assert.Equal((0, default), (reader.Position, none));
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -69,7 +70,7 @@ public sealed class DelayQueueTests : IEnvelopeSink
         Assert.False(_queue.TryAdd(new ReplicaId(0), Envelope(1)));
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         _sent.Add(envelope.Span[0]);
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => _sent.Add(envelope.Span[0]);

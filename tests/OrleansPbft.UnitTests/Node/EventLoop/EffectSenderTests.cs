@@ -37,7 +37,7 @@ public sealed class EffectSenderTests
         Answer(times: 100);
         _sender.Flush(default);
 
-        _sender.Add(default, Effect.Broadcast(new Suspect(default, default)), traceParent: null);
+        _sender.Add(default, Effect.Broadcast(new Suspect(default, default)), trace: default);
         _sender.Flush(default);
         Assert.Equal((1, 8, 92), (_replica.Sent.Messages.Count, _replica.Sent.Replies, _sender.Waiting));
 
@@ -49,6 +49,6 @@ public sealed class EffectSenderTests
     private void Answer(int times)
     {
         for (var i = 0; i < times; i++)
-            _sender.Add(default, LargeAnswer, traceParent: null);
+            _sender.Add(default, LargeAnswer, trace: default);
     }
 }

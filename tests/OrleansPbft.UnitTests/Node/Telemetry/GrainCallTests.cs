@@ -82,7 +82,7 @@ public sealed class GrainCallTests : IDisposable
         foreach (var (sender, chain) in new[] { (0, Accepted.Outcome!.Chain), (1, Draft.Digest) })
         {
             var endorsement = new Endorsement(new(1), Draft.Digest, default, [chain], new(sender));
-            _replica.Timelines.OnArrived(new(Input.Of(endorsement), null, new(70), sender), view, default);
+            _replica.Timelines.OnArrived(new(Input.Of(endorsement), default, new(70), sender), view, default);
         }
 
         Order(Accepted, view: ObservedReplica.Id.Index);

@@ -58,7 +58,8 @@ internal sealed class ObservedReplica : IDisposable
     /// <summary>The only span.</summary>
     public Activity Span => Assert.Single(Spans);
 
-    public static string NewTraceParent(ActivityTraceId trace) => $"00-{trace}-{ActivitySpanId.CreateRandom()}-01";
+    public static ActivityContext NewTraceParent(ActivityTraceId trace) =>
+        new(trace, ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded, isRemote: true);
 
     public void ReportEvent(
         ProtocolEventKind kind,
@@ -71,9 +72,9 @@ internal sealed class ObservedReplica : IDisposable
     ) => Observer.OnReported(new(kind, new(view), new(sequence), default, new(about), amount, batch), new(at));
 
     /// <summary>Lets a proposal arrive while the replica is in the proposal's view.</summary>
-    public void Propose(PrePrepare proposal, string? traceParent, long at) =>
+    public void Propose(PrePrepare proposal, ActivityContext trace, long at) =>
         Timelines.OnArrived(
-            new Arrival(Input.Of(proposal), traceParent, new(at), proposal.Sender.Index),
+            new Arrival(Input.Of(proposal), trace, new(at), proposal.Sender.Index),
             proposal.View,
             default
         );

@@ -113,15 +113,14 @@ public sealed class ReplicaObserverTests : IDisposable
         void Run(PrePrepare proposal)
         {
             var n = proposal.Sequence.Value;
-            var request = new Arrival(Input.Of(Batch.Requests[0]), null, new(n), -1);
-            observer.OnPerforming(new(n), Effect.Order(Batch.Requests[0]));
-            Assert.Null(observer.OnPerforming(new(n), Effect.Broadcast(proposal)));
+            var request = new Arrival(Input.Of(Batch.Requests[0]), default, new(n), -1);
             observer.OnStepping(request);
-            observer.OnStepping(new(Input.Of(proposal), null, new(n)));
+            Assert.True(observer.OnPerforming(new(n), Effect.Broadcast(proposal)) == default);
+            observer.OnStepping(new(Input.Of(proposal), default, new(n)));
             observer.OnReported(Event(ProtocolEventKind.PrePrepared, n), new(n));
             observer.OnReported(Event(ProtocolEventKind.Prepared, n), new(n));
             observer.OnStepping(
-                new(Input.Of(new Vote(VotePhase.Commit, new(0), new(n), default, new(1))), null, new(n), 1)
+                new(Input.Of(new Vote(VotePhase.Commit, new(0), new(n), default, new(1))), default, new(n), 1)
             );
             observer.OnExecuted(new(n - 1), new(n), new(n), new(n));
             observer.OnReported(Event(ProtocolEventKind.Committed, n), new(n));
@@ -221,20 +220,22 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void Recorded_requests_of_one_batch_have_linked_traces()
     {
-        var leader = new LeaderObserver(ObservedReplica.Id);
+        var waiting = new RequestTraces(PbftTelemetry.SourceOf(ObservedReplica.Id));
         var requests = Enumerable
             .Range(1, 3)
             .Select(static i => new Request(new(new(7), new(1), i), [], default))
             .ToArray();
         var traces = requests.Select(static _ => ActivityTraceId.CreateRandom()).ToArray();
         for (var i = 0; i < 3; i++)
-            leader.OnOrder(requests[i], i == 1 ? null : ObservedReplica.NewTraceParent(traces[i]), new(i));
+            waiting.OnArrived(
+                new(Input.Of(requests[i]), i == 1 ? default : ObservedReplica.NewTraceParent(traces[i]), new(i))
+            );
 
         var batch = new Batch(new(1), [.. requests], default, default);
-        var sent = leader.OnProposed(new(new(0), new(1), batch, new(0)), new(10));
+        var sent = LeaderSpans.OnProposed(new(new(0), new(1), batch, ObservedReplica.Id), waiting, new(10));
 
         Assert.Equal([traces[0], traces[2]], _replica.Spans.Select(static span => span.TraceId));
-        Assert.Equal(_replica.Spans[0].Id, sent);
+        Assert.Equal(_replica.Spans[0].Context, sent);
         Assert.Empty(_replica.Spans[0].Links);
         Assert.Equal(_replica.Spans[0].SpanId, Assert.Single(_replica.Spans[1].Links).Context.SpanId);
     }
@@ -245,7 +246,7 @@ public sealed class ReplicaObserverTests : IDisposable
     [Fact]
     public void Traces_requested_by_others_are_limited_per_second_and_in_total()
     {
-        var traces = new RequestTraces(PbftTelemetry.SourceOf(new(0)), beginsTraces: false);
+        var traces = new RequestTraces(PbftTelemetry.SourceOf(new(0)));
         var requests = Enumerable
             .Range(1, 1000)
             .Select(static i => new Request(new(new(7), new(1), i), [], default))
@@ -253,15 +254,47 @@ public sealed class ReplicaObserverTests : IDisposable
         var parent = ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom());
 
         foreach (var request in requests.AsSpan(0, 500))
-            traces.OnArrived(request, parent, new(1_000_000 + request.Id.Number));
+            traces.OnArrived(new(Input.Of(request), parent, new(1_000_000 + request.Id.Number)));
         Assert.Equal(TraceSampling.MaxPerSecond, traces.Count);
         foreach (var request in requests.AsSpan(500))
-            traces.OnArrived(request, parent, new(1_000_000 * request.Id.Number));
+            traces.OnArrived(new(Input.Of(request), parent, new(1_000_000 * request.Id.Number)));
 
         Assert.Equal(256, traces.Count);
-        Assert.Equal((null, parent), (traces.TraceParentOf(requests[0]), traces.TraceParentOf(requests[^1])));
+        Assert.Equal((false, true), (traces.TryGet(requests[0].Id, out _), traces.TryGet(requests[^1].Id, out _)));
         traces.OnExecuted(new(new(1), [.. requests], default, default));
         Assert.Equal(0, traces.Count);
+    }
+
+    /// <summary>Each request is sampled once, where it enters the cluster.</summary>
+    [Theory]
+    [InlineData(IncomingEnvelope.FromClients, false, 1)]
+    [InlineData(IncomingEnvelope.FromClients, true, 0)]
+    [InlineData(2, false, 0)]
+    public void Only_a_request_that_nobody_has_sampled_may_begin_a_trace(int origin, bool wasDropped, int begun)
+    {
+        TraceSampling.Ratio = 1;
+        var traces = new RequestTraces(PbftTelemetry.SourceOf(ObservedReplica.Id));
+        var request = new Request(new(new(7), new(1), 1), [], default);
+
+        traces.OnArrived(new(Input.Of(request), wasDropped ? TraceSampling.NotSampled : default, new(1), origin));
+
+        Assert.Equal(begun, traces.Count);
+    }
+
+    [Fact]
+    public void Requests_without_a_context_are_limited_too_and_do_not_displace_a_caller_s_trace()
+    {
+        TraceSampling.Ratio = 1;
+        var traces = new RequestTraces(PbftTelemetry.SourceOf(ObservedReplica.Id));
+
+        for (var i = 1; i <= 500; i++)
+        {
+            var trace = i == 500 ? ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()) : default;
+            var request = new Request(new(new(7), new(1), i), [], default);
+            traces.OnArrived(new(Input.Of(request), trace, new(1), IncomingEnvelope.FromClients));
+        }
+
+        Assert.Equal(TraceSampling.MaxPerSecond + 1, traces.Count);
     }
 
     private static ProtocolEvent Event(ProtocolEventKind kind, long sequence, long view = 0) =>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Simulator.Costs;
@@ -139,7 +140,7 @@ public sealed class EnvelopeTallyTests : IDisposable
     {
         public List<ReadOnlyMemory<byte>> Sent { get; } = [];
 
-        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) => Sent.Add(envelope);
+        public void ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) => Sent.Add(envelope);
 
         public void ToClient(ClientId to, ReadOnlyMemory<byte> envelope) => Sent.Add(envelope);
 

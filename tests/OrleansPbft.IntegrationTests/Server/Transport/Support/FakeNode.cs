@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Threading.Channels;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -110,13 +111,13 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
 
         public void Unregister(ClientId client) => node._links.TryRemove(KeyValuePair.Create(client, this));
 
-        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent, IClientMessage? opened)
+        public void Deliver(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace, IClientMessage? opened)
         {
             if (envelope.Span[1] == (byte)MessageKind.SessionKey)
                 return; // these replicas have no session keys, so they sign their replies
             if (opened is not null)
                 node.Opened.Enqueue((to, opened));
-            node.Traces.Enqueue(traceParent);
+            node.Traces.Enqueue(trace.ToTraceParent());
             node.Deliver(this, to, envelope);
         }
     }

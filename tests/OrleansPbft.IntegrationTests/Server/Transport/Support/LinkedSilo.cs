@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.WebSockets;
@@ -129,11 +130,11 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
 
     public void Forget(ReplicaId from) => Forgotten.Enqueue(from);
 
-    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, string? traceParent)
+    public void Deliver(ReplicaId from, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (_thread?.IsCurrent == true)
             HasPolled = true;
-        _received.Writer.TryWrite((from, envelope.ToArray(), traceParent));
+        _received.Writer.TryWrite((from, envelope.ToArray(), trace.ToTraceParent()));
     }
 
     public Task<(ReplicaId From, byte[] Envelope, string? Trace)> NextAsync() =>

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Core.Tests;
 using OrleansPbft.Security;
@@ -81,7 +82,7 @@ internal sealed class LoopUnderTest : IEnvelopeSink
         throw new InvalidOperationException("The peer is never throttled.");
     }
 
-    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) { }
+    void IEnvelopeSink.ToReplica(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) { }
 
     void IEnvelopeSink.ToClient(ClientId to, ReadOnlyMemory<byte> envelope) { }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 
@@ -11,10 +12,10 @@ internal sealed class SentMessages : IOutgoingEnvelopes
 
     public int Replies { get; private set; }
 
-    public void Send(ReplicaSet to, in Effect effect, string? traceParent) =>
+    public void Send(ReplicaSet to, in Effect effect, ActivityContext trace) =>
         Messages.Add((to, effect.IsVote ? null : effect.Message));
 
-    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, string? traceParent) =>
+    public void Relay(ReplicaId to, ReadOnlyMemory<byte> envelope, ActivityContext trace) =>
         Messages.Add((ReplicaSet.Empty.With(to), null));
 
     public void Answer(ReadOnlySpan<Reply> replies, ReadOnlySpan<ReadReply> reads) => Replies += replies.Length;
