@@ -14,7 +14,7 @@ public sealed partial class ReadmeTests
     {
         await using var silo = ProgramProcess.Start(
             "Quickstart",
-            ["--urls", "http://127.0.0.1:0", .. SiloProcess.Patient]
+            ["--urls", "http://127.0.0.1:0", .. SiloProcess.Patient.Except([SiloProcess.NoRotation])]
         );
         var address = (await silo.LineAsync("  dashboard")).Split(' ')[^1];
         await silo.LineAsync("alice is a teller.");
@@ -32,6 +32,10 @@ public sealed partial class ReadmeTests
             else
                 Assert.Null(await FindOtherAnswerAsync(arguments, answer));
         }
+
+        // The sample itself keeps its primary. A rotation would look as if the lie had caused it.
+        var (_, written) = await Federation.RunAsync("put", "a", "b", "--endpoint", address);
+        Assert.Contains("view 0,", written, StringComparison.Ordinal);
 
         // The demos use the key-value store, which is not the sample's first service.
         var (exitCode, output) = await Federation.RunAsync("demo", "four-steps", "--endpoint", address);
