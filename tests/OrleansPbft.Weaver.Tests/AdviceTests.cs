@@ -55,6 +55,46 @@ public sealed partial class AdviceTests : IDisposable
             refusedTypes: 13
         );
 
+    [Fact]
+    public void The_time_zones_of_the_machine_are_replaced_with_those_of_NodaTime()
+    {
+        var error = Assert.Single(
+            _project.Check(Grain("""TimeZoneInfo.FindSystemTimeZoneById("Asia/Singapore"); // PBFT005"""))
+        );
+
+        Assert.Contains("DateTimeZoneProviders.Tzdb of the package NodaTime", error.Message);
+        _project.Check(Grain("""NodaTime.DateTimeZoneProviders.Tzdb["Asia/Singapore"];"""));
+
+        static string Grain(string zone) =>
+            $$"""
+                public interface IDesk : IReplicatedGrain, IGrainWithStringKey { Task Close(); }
+                public class Desk : ReplicatedGrain, IDesk
+                {
+                    public async Task Close() => _ = {{zone}}
+                }
+                """;
+    }
+
+    [Fact]
+    public void Methods_of_a_generic_interface_that_is_inherited_twice_are_declared_directly()
+    {
+        const string Grain = """
+            public interface IStore<T> { Task Put(T value); }
+            public class Shelf : ReplicatedGrain, IShelf { public async Task Put(int value) { } public async Task Put(string value) { } }
+            public interface IShelf : IReplicatedGrain, IGrainWithStringKey
+            """;
+
+        var error = Assert.Single(
+            AssemblyWeaver.Run(_project.Compile("Grains", Grain + ", IStore<int>, IStore<string>;"))
+        );
+
+        Assert.Contains(
+            "inherits Put from IStore<Int32> and IStore<String>, so no [Alias] can tell them apart. Declare these methods directly",
+            error.Message
+        );
+        _project.Check(Grain + " { Task Put(int value); Task Put(string value); }");
+    }
+
     private void FollowAdvice(string source, int refusedTypes)
     {
         var messages = string.Join('\n', AssemblyWeaver.Run(_project.Compile("Grains", source)));

@@ -142,7 +142,7 @@ internal static class GrainClassCheck
             .. Duplicates(grain.Indexes.Select(static index => index.Name))
                 .Select(name => $"{grain.Name} has two indexes {name}. Rename one of the properties."),
             .. Duplicates(grain.Methods.Select(static entry => entry.Method.Name))
-                .Select(name => $"{grain.Name} has two methods {name}. Give one of them an [Alias]."),
+                .Select(name => DescribeClash(grain, name)),
             .. Duplicates(grain.Facets.Select(static facet => facet.Name))
                 .Select(name => $"{grain.Name} has two states or collections '{name}'. Give one of them another name."),
             .. grain
@@ -156,6 +156,14 @@ internal static class GrainClassCheck
             ),
         ];
         return problems.OfType<string>();
+    }
+
+    private static string DescribeClash(GrainClass grain, string name)
+    {
+        var methods = grain.Methods.Where(entry => entry.Method.Name == name).Select(static entry => entry.Method.Info);
+        return methods.All(methods.First().HasSameMetadataDefinitionAs)
+            ? $"{grain.Name} inherits {name} from {string.Join(" and ", methods.Select(static method => TypeNames.Describe(method.DeclaringType!)))}, so no [Alias] can tell them apart. Declare these methods directly in the grain's interface instead."
+            : $"{grain.Name} has two methods {name}. Give one of them an [Alias].";
     }
 
     private static IEnumerable<string> Duplicates(IEnumerable<string> names) =>
