@@ -65,6 +65,24 @@ public sealed class LibraryTests : IDisposable
     }
 
     [Theory]
+    [InlineData("System.IO.Hashing", "System.IO.Hashing.XxHash64.HashToUInt64(new byte[1])", "PBFT004")] // a package
+    [InlineData("System.Formats.Cbor", "new System.Formats.Cbor.CborReader(new byte[1]).ReadInt32()", "PBFT011")]
+    [InlineData("System.Runtime", "System.IO.Path.DirectorySeparatorChar", "PBFT005")]
+    public void An_assembly_of_dotnet_can_be_trusted_but_listed_types_keep_their_rules(
+        string assembly,
+        string use,
+        string rule
+    )
+    {
+        _project.Check(TestProject.Grain($"_ = {use}; // {rule}"));
+
+        _project.Check(
+            $"""[assembly: TrustedAssembly("{assembly}")]"""
+                + TestProject.Grain($"_ = {use};\n_ = DateTime.Now; // PBFT001")
+        );
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void The_rules_are_the_same_in_a_woven_library_and_beside_the_grain(bool isInLibrary)

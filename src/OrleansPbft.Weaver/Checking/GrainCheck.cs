@@ -144,7 +144,7 @@ internal sealed class GrainCheck(
         if (reference.Resolve() is not { } called)
             return Rules.Refuse(Rules.Unknown, reference);
         AddTypeArguments(reference, called, origin);
-        if (called.Module.IsPlatform())
+        if (PlatformRules.AppliesTo(called))
         {
             if (_platform.ReadsEnvironment(call))
             {
@@ -211,7 +211,7 @@ internal sealed class GrainCheck(
         if (reference.Resolve() is not { } field)
             return Rules.Refuse(Rules.Unknown, reference);
         if (field.Module.IsPlatform())
-            return PlatformRules.Check(user, field);
+            return PlatformRules.AppliesTo(field) ? PlatformRules.Check(user, field) : null;
         if (field.DeclaringType.Namespace == RegexRules.GeneratedNamespace)
             return RegexRules.CheckGenerated(field);
         if (

@@ -6,6 +6,15 @@ namespace OrleansPbft.Weaver;
 /// <summary>Checks the members of .NET, Orleans and OrleansPbft that grain code uses, against AllowList.txt.</summary>
 internal sealed class PlatformRules(RuntimeLibrary runtime)
 {
+    /// <summary>
+    /// True for a member of the platform, unless <c>[TrustedAssembly]</c> covers it. Microsoft's packages count as the
+    /// platform, and can be trusted like any other. Types that the list allows keep their rules, so that trusting the
+    /// assembly of <c>DateTime</c> does not hide the machine's clock.
+    /// </summary>
+    public static bool AppliesTo(IMemberDefinition member) =>
+        member.DeclaringType.Module.IsPlatform()
+        && (!member.DeclaringType.Module.IsTrusted() || AllowList.IsKnown(ListedMembers.TypeOf(member.DeclaringType)));
+
     public static Violation? Check(MethodDefinition user, IMemberDefinition member)
     {
         var name = (MemberReference)member;
