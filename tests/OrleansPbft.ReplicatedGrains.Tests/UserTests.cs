@@ -27,6 +27,26 @@ public sealed class UserTests
         await Assert.ThrowsAsync<UnauthorizedAccessException>(As(User("bob", "owner")).Sign);
     }
 
+    [Theory]
+    [InlineData("", "no role.")]
+    [InlineData("cook waiter", "the roles cook, waiter.")]
+    [InlineData("cook guest", "the role cook. The client's grant lacks the user's other roles.")]
+    public async Task A_refusal_lists_the_roles_of_the_user_and_names_the_grant_only_if_it_drops_one(
+        string roles,
+        string ending
+    )
+    {
+        _grains.AllowUsers(new("bank-a", ["cook", "waiter"]));
+        var ada = User("ada", roles.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+
+        var refusal = await Assert.ThrowsAsync<UnauthorizedAccessException>(As(ada).Sign);
+
+        Assert.Equal(
+            $"Guestbook.Sign is only for clients with the role guest. The call came from the user ada@bank-a of the client {_grains.Client}, who has {ending}",
+            refusal.Message
+        );
+    }
+
     [Fact]
     public async Task A_client_cannot_call_for_another_domain_for_a_client_or_without_a_grant()
     {

@@ -24,6 +24,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
     private Func<ClientInfo?>? _findCaller;
+    private GrainUser? _claimedUser; // with the roles that the client has sent
     private bool _isOver;
 
     /// <summary>Begins a transaction on this thread.</summary>
@@ -225,7 +226,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     /// <inheritdoc cref="ClientDirectory.Admit"/>
     public void SignIn(GrainUser? user) =>
-        User = user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user);
+        (User, _claimedUser) = (user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user), user);
 
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
@@ -422,7 +423,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var caller =
             Caller is not { } client ? "scheduled work without a caller"
             : User is null ? $"the client {client}"
-            : $"the user {User.Name} of the client {client}, whose grant limits the user's roles";
+            : $"the user {User.Name} of the client {client}, who has {DescribeRoles(User)}";
         var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
         throw _calls.MarkDeterministic(
             new UnauthorizedAccessException($"{call} is only for {allowed}. The call came from {origin}.")
@@ -489,6 +490,20 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private static OperationRejectedException StateIsFull() =>
         new(
             "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
+        );
+
+    /// <summary>Lists a user's roles, and blames the client's grant only if it has left one out.</summary>
+    private string DescribeRoles(ClientInfo user) =>
+        user.Roles switch
+        {
+            [] => "no role",
+            [var role] => $"the role {role}",
+            var roles => $"the roles {string.Join(", ", roles)}",
+        }
+        + (
+            _claimedUser?.Roles.Except(user.Roles).Any() == true
+                ? ". The client's grant lacks the user's other roles"
+                : ""
         );
 
     private static void RequireJoinable(MethodInvocation call)
