@@ -1,5 +1,6 @@
 // The code of docs/guides/users.md.
 using System.Security.Claims;
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using OrleansPbft;
 using OrleansPbft.Testing;
@@ -8,6 +9,7 @@ namespace Snippets.Users;
 
 public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
+    [Authorize(Roles = "teller")] // the route below must compile without the warning ASP0005
     Task<long> Deposit(long cents);
 }
 
