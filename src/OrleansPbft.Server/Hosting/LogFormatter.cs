@@ -1,13 +1,14 @@
+using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
 using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Writes each entry of the log as one line, as .NET's simple formatter does.</summary>
+/// <summary>Writes each entry of the log as one line, with an indented line for each frame and each inner exception.</summary>
 /// <remarks>
-/// Log messages quote text from peers, clients and certificates. This formatter escapes it, so that it can neither
-/// control the terminal nor fake a line.
+/// Messages and exceptions quote text from peers, clients and certificates. This formatter escapes it, so that it can
+/// neither control the terminal nor begin a line.
 /// The log has no colours, because the standard output of a silo escapes every control character.
 /// </remarks>
 internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
@@ -27,8 +28,35 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
             LogLevel.Error => "fail",
             _ => "crit",
         };
-        var text =
-            $"{logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)} {logEntry.Exception}";
-        textWriter.WriteLine($"{DateTimeOffset.Now:HH:mm:ss} {level}: {TerminalWriter.EscapeLine(text.TrimEnd())}");
+        var head =
+            $"{DateTimeOffset.Now:HH:mm:ss} {level}: {logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)}";
+
+        // The logger reuses its writer. So write nothing until all members of the exceptions have returned.
+        string[] lines = logEntry.Exception is { } failure ? [.. LinesOf(head, failure)] : [head];
+        foreach (var line in lines)
+            textWriter.WriteLine(TerminalWriter.EscapeLine(line.TrimEnd()));
+    }
+
+    /// <remarks>
+    /// Only the frames that the runtime has recorded get lines of their own. An exception's <c>StackTrace</c> can be
+    /// overridden, or come from another process. What it adds to those frames stays in the line of the message.
+    /// </remarks>
+    private static IEnumerable<string> LinesOf(string head, Exception failure)
+    {
+        var frames = new StackTrace(failure, fNeedFileInfo: true).ToString().TrimEnd();
+        var claimed = failure.StackTrace ?? "";
+        var added = claimed.EndsWith(frames, StringComparison.Ordinal) ? claimed[..^frames.Length] : claimed;
+        IEnumerable<Exception> causes =
+            failure is AggregateException all ? all.InnerExceptions
+            : failure.InnerException is { } inner ? [inner]
+            : [];
+        return
+        [
+            $"{head} {failure.GetType()}: {failure.Message} {added}",
+            .. frames
+                .Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries)
+                .Select(static frame => $"   {frame.Trim()}"),
+            .. causes.SelectMany(static cause => LinesOf(" --->", cause)),
+        ];
     }
 }
