@@ -57,7 +57,7 @@ public enum GrainData
     /// <summary>The keys of the grains that exist.</summary>
     Keys = 1,
 
-    /// <summary>The fields and states of each grain, and the entries of its durable collections.</summary>
+    /// <summary>The fields and states of each grain, the entries of its durable collections, and its waiting work.</summary>
     State = 2,
 
     /// <summary>The events that the grains publish.</summary>

@@ -253,10 +253,15 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, int maxResultBy
 
     /// <summary>
     /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
-    /// count of each collection. Returns a JSON null if the grain does not exist.
+    /// count of each collection. Returns a JSON null if the grain has neither a record nor waiting work.
     /// </summary>
-    private byte[] GetState(GrainCall call, GrainClass grain) =>
-        PathIn(call, grain) is var path && transaction.State.FindBytes(path.ToString()) is { } stored
-            ? new StateView(transaction, call.Call).ToJson(grain, path, stored)
-            : Write<object?>(null);
+    private byte[] GetState(GrainCall call, GrainClass grain)
+    {
+        var path = PathIn(call, grain);
+        var stored = transaction.State.FindBytes(path.ToString());
+        var work = new Reminders(transaction.State).FindWorkOf(path);
+        return stored is null && work is null
+            ? Write<object?>(null)
+            : new StateView(transaction, call.Call).ToJson(grain, path, stored, work);
+    }
 }

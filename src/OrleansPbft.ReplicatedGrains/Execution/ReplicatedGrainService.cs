@@ -128,16 +128,18 @@ internal sealed class ReplicatedGrainService(
     }
 
     /// <summary>
-    /// Copies one grain's record into a service of its own, for <see cref="Inspect"/>. Showing a state runs
-    /// constructors and properties of the application. They may hang, so they must not run while the replica waits.
+    /// Copies one grain's record and waiting work into a service of its own, for <see cref="Inspect"/>. Showing a state
+    /// runs constructors and properties of the application. They may hang, so they must not run while the replica
+    /// waits.
     /// </summary>
     /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
     public ReplicatedGrainService CopyRecord(GrainPath grain)
     {
-        var path = classes.Resolve(grain).Path.ToString();
+        var path = classes.Resolve(grain).Path;
         var copy = new ReplicatedGrainService(classes) { Members = Members };
-        if (Values.FindBytes(path) is { } record)
-            copy.Values.PutBytes(path, record.Span);
+        if (Values.FindBytes($"{path}") is { } record)
+            copy.Values.PutBytes($"{path}", record.Span);
+        _ = new Reminders(Values).FindWorkOf(path, copy.Values);
         return copy;
     }
 

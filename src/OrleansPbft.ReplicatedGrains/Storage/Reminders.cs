@@ -394,6 +394,48 @@ internal sealed class Reminders(ServiceState state)
         }
     }
 
+    /// <summary>
+    /// Finds a grain's first reminders by name, and the first one-way calls in its channel. Other work is stored only
+    /// under its time or its stream, so finding it would take a scan.
+    /// </summary>
+    /// <param name="copy">Gets the rows that were read, so that it gives the same answer; null for none.</param>
+    /// <returns>Null if there is no such work.</returns>
+    public GrainWork? FindWorkOf(GrainPath grain, ServiceState? copy = null)
+    {
+        var hasMore = false;
+        var reminders = ReadFirst<long>(IdOf(grain, ""))
+            .ConvertAll(entry =>
+            {
+                var key = ByTime + FairQueue.IdOf(entry.Value, entry.Key);
+                var work = state.GetExisting<ScheduledWork>(key, "a reminder is stored under its due time");
+                copy?.Put(key, work);
+                return WaitingReminder.Of((Reminder)work);
+            });
+        var calls = ReadFirst<ScheduledWork>(ChannelOf($"grain {grain}"))
+            .ConvertAll(static entry => WaitingCall.Of(entry.Value));
+        return reminders is [] && calls is [] && !hasMore ? null : new(reminders, calls, hasMore);
+
+        List<(string Key, T Value)> ReadFirst<T>(string prefix)
+        {
+            List<(string, T)> entries = [];
+            var size = 0;
+            foreach (var (key, bytes) in state.RangeBytes(prefix))
+            {
+                copy?.PutBytes(key, bytes.Span);
+                size += bytes.Length;
+                if (entries.Count == GrainWork.MaxItems || size > GrainWork.MaxBytes)
+                {
+                    hasMore = true;
+                    break;
+                }
+
+                entries.Add((key, state.Decode<T>(bytes)));
+            }
+
+            return entries;
+        }
+    }
+
     private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
 
     private static string IdOf(ScheduledWork work) =>

@@ -70,7 +70,7 @@ internal static class GrainsApi
             )
             .AllowApplication()
             .Produces<object>()
-            .WithSummary("The fields and states of a grain; null if it does not exist.");
+            .WithSummary("The fields, states and waiting work of a grain; null if it has none.");
         data.MapIndexesApi();
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
             .AddEndpointFilter(RangeParameters.RefuseOthersThan("key", "collection", "after", "limit"))

@@ -81,7 +81,7 @@ export interface Grain<Methods extends Grains[string] = Grains[string]> {
     method: Name,
     ...rest: CallParameters<Methods[Name], CallOptions>
   ): Promise<string>;
-  /** Reads the grain's fields and states, if its class allows that. */
+  /** Reads the grain's fields, states and waiting work, if its class allows that. */
   state(options?: SendOptions): Promise<Proven<unknown>>;
   /**
    * Reads a page of the grain's history, if its class allows that. The receipt is a proof for others, unless a key of

@@ -1,3 +1,4 @@
+using System.Net.Http.Json;
 using System.Text.Json.Nodes;
 using Microsoft.Playwright;
 using OrleansPbft.Tests;
@@ -38,6 +39,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
             Assert.Contains("403", complaint, StringComparison.Ordinal)
         );
         await CheckNoticesAsync();
+        await CheckWaitingWorkAsync();
     }
 
     private async Task CheckCallsForUsersAsync()
@@ -206,6 +208,42 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Expect(Page.Locator("#call-problems")).ToContainTextAsync("In quarantine at replica 1: Asset.Give");
         await DashboardPage.SaveAsync(Page, "explorer-notices.png");
         await Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });
+    }
+
+    private async Task CheckWaitingWorkAsync()
+    {
+        using var http = new HttpClient { BaseAddress = new(new(Page.Url), "/v1/grains/") };
+        http.DefaultRequestHeaders.Add("Pbft-User", """{"name":"kim@gallery","roles":["registrar"]}""");
+        await CallAsync(
+            "Asset/Create?key=clock",
+            new
+            {
+                facts = new
+                {
+                    colour = "black",
+                    size = 1,
+                    owner = "kim@gallery",
+                    value = 1,
+                },
+            }
+        );
+        await CallAsync("Auction/Open?key=second", new { asset = "Asset/clock", token = "Token/coin" });
+        await CallAsync("Auction/Close?key=second", new { secondsToReveal = 3600 });
+
+        await OpenAsync("Auction/second");
+
+        var work = Page.GetByRole(AriaRole.Region, new() { Name = "Waiting work" });
+        var state = JsonNode.Parse(await http.GetStringAsync("Auction/state?key=second"))!;
+        var deadline = (DateTimeOffset)state["$fields"]!["deadline"]!;
+        await Expect(work).ToContainTextAsync("deadlinereminder, due ");
+        await Expect(work).ToContainTextAsync($":{deadline.ToLocalTime().Minute:D2}:{deadline.Second:D2}");
+        await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-waiting");
+
+        async Task CallAsync(string path, object arguments)
+        {
+            using var answer = await http.PostAsJsonAsync(path, arguments);
+            Assert.True(answer.IsSuccessStatusCode, await answer.Content.ReadAsStringAsync());
+        }
     }
 
     private static async Task SubmitAsync(ILocator input, string text)

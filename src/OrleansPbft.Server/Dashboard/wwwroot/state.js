@@ -1,4 +1,4 @@
-// Shows one grain's fields and states, and the entries of its durable collections.
+// Shows one grain's fields and states, its waiting work, and the entries of its durable collections.
 
 import { grainPath, read } from './api.js';
 import { byId, el, replace, setText, tableOf } from './dom.js';
@@ -26,10 +26,23 @@ export class StatePanel {
   #draw(state) {
     for (const { name, size } of this.#collections) setText(size, count(state?.[name]?.count ?? 0));
     if (state === null) return el('p', { class: 'note' }, 'Nothing is stored for this key.');
-    return showMembers(Object.entries(state)
+    const { $waiting, ...stored } = state;
+    const members = showMembers(Object.entries(stored)
       .filter(([name]) => !this.#collections.some((collection) => collection.name === name))
       .flatMap(([name, value]) => (name === '$fields' ? Object.entries(value) : [[name, value]])));
+    return el('div', {}, members, $waiting ? showWaiting($waiting) : null);
   }
+}
+
+function showWaiting({ reminders, oneWayCalls, hasMore }) {
+  const describe = (kind, { due, period, failures }) =>
+    `${kind}, due ${new Date(due).toLocaleString()}${period ? `, every ${period}` : ''}${failures ? `, failures in a row: ${count(failures)}` : ''}`;
+  return el('section', { class: 'collection', 'aria-label': 'Waiting work' },
+    el('h3', {}, 'Waiting work'),
+    showMembers([
+      ...reminders.map((reminder) => [reminder.name, describe('reminder', reminder)]),
+      ...oneWayCalls.map((call) => [call.method, describe('one-way call', call)])]),
+    hasMore ? el('p', { class: 'note' }, 'More work waits than is listed here.') : null);
 }
 
 function openCollection(type, key, { name, isDictionary, parts }) {
