@@ -182,7 +182,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         return Regex
             .Matches(
                 string.Concat(pages),
-                "^pbft_view_changes_total.*cause=\"([^\"]*)\".*} ([0-9]+)",
+                "^pbft_view_changes_total.*cause=\"([^\"]*)\".*} ([1-9][0-9]*)",
                 RegexOptions.Multiline
             )
             .GroupBy(static line => line.Groups[1].Value, static line => int.Parse(line.Groups[2].Value))

@@ -159,8 +159,8 @@ tests:
     interval: 1m
     input_series:
       - { series: 'up{job="orleanspbft"}', values: 1x150 }
-      - { series: 'pbft_accusations_total', values: _x5 1x94 2x50 }
-      - { series: 'pbft_client_receiver_failures_total', values: _x5 1x94 2x50 }
+      - { series: 'pbft_accusations_total', values: 0x4 1x94 2x50 }
+      - { series: 'pbft_client_receiver_failures_total', values: 0x4 1x94 2x50 }
     promql_expr_test:
       - eval_time: 4m
         expr: *firing
@@ -322,7 +322,7 @@ tests:
     interval: 1m
     input_series:
       - { series: 'up{job="orleanspbft"}', values: 1x150 }
-      - { series: 'pbft_call_problems_total{pbft_problem="not-agreed"}', values: _x10 1x100 2x30 }
+      - { series: 'pbft_call_problems_total{pbft_problem="not-agreed"}', values: 0x9 1x100 2x30 }
     promql_expr_test:
       - eval_time: 12m
         expr: *firing

@@ -100,11 +100,8 @@ groups:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} computed another state than the quorum, within the last hour.
           remedy: '"pbft doctor" says how to continue. Test the memory of that machine.'
 
-      # A counter's series begins with its first event, which increase() does not see.
       - alert: PbftAccusation
-        expr: |
-          increase(pbft_accusations_total[1h]) > 0
-          or (pbft_accusations_total unless last_over_time(pbft_accusations_total[1h] offset 1h))
+        expr: increase(pbft_accusations_total[1h]) > 0
         labels:
           severity: critical
         annotations:
@@ -132,13 +129,11 @@ groups:
           remedy: NoRoom means overload. Other reasons mean garbage or forgeries, and 'pbft docs errors' explains each.
 
       - alert: PbftClientReceiverFailing
-        expr: |
-          increase(pbft_client_receiver_failures_total[1h]) > 0
-          or (pbft_client_receiver_failures_total unless last_over_time(pbft_client_receiver_failures_total[1h] offset 1h))
+        expr: increase(pbft_client_receiver_failures_total[1h]) > 0
         labels:
           severity: warning
         annotations:
-          summary: A client in {{ $labels.instance }} threw {{ $labels.error_type }} while it handled a message.
+          summary: A client in {{ $labels.instance }} threw an exception while it handled a message.
           remedy: This is a defect. The exception is inside the PbftTimeoutException of the client's calls.
 
   - name: orleanspbft-clocks
@@ -254,11 +249,8 @@ groups:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} refuses requests as busy.
           remedy: Read 'pbft docs health overload'.
 
-      # The second line catches the first problem, with which the counter's series begins.
       - alert: PbftGrainCallsDiffer
-        expr: |
-          increase(pbft_call_problems_total[1h]) > 0
-          or (pbft_call_problems_total unless last_over_time(pbft_call_problems_total[1h] offset 1h))
+        expr: increase(pbft_call_problems_total[1h]) > 0
         labels:
           severity: warning
         annotations:

@@ -13,7 +13,6 @@ internal sealed class ProjectionMonitor : IDisposable
     private const int MaxGoals = 1000;
 
     private readonly Meter _meter;
-    private readonly Counter<long> _changes;
     private readonly KeyValuePair<string, object?> _tag;
     private readonly TimeProvider _time;
     private readonly Lock _gate = new(); // guards all further fields
@@ -21,6 +20,7 @@ internal sealed class ProjectionMonitor : IDisposable
     private long? _currentAt; // a timestamp; null while the projection waits at the end of the feed
     private bool _isComplete;
     private long _refusedRows;
+    private long _changes; // atomic
 
     /// <param name="scope">The projection, by which a listener can tell the meters of one process apart.</param>
     public ProjectionMonitor(string name, object scope, TimeProvider time)
@@ -29,7 +29,12 @@ internal sealed class ProjectionMonitor : IDisposable
         _currentAt = time.GetTimestamp();
         _tag = new("pbft.projection", name);
         _meter = new(new MeterOptions("OrleansPbft") { Scope = scope });
-        _changes = _meter.CreateCounter<long>("pbft.projection.changes", "{change}", "Values applied or set aside.");
+        _meter.CreateObservableCounter(
+            "pbft.projection.changes",
+            () => new Measurement<long>(Interlocked.Read(ref _changes), _tag),
+            "{change}",
+            "Values applied or set aside."
+        );
         _meter.CreateObservableGauge(
             "pbft.projection.lag",
             () => new Measurement<double>(Read().Lag.TotalSeconds, _tag),
@@ -44,7 +49,7 @@ internal sealed class ProjectionMonitor : IDisposable
         );
     }
 
-    public void OnApplied(int changes) => _changes.Add(changes, _tag);
+    public void OnApplied(int changes) => Interlocked.Add(ref _changes, changes);
 
     /// <summary>Notes where the change feed ends now.</summary>
     public void OnBehind(EventPosition latest)

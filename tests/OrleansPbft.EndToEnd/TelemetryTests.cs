@@ -317,11 +317,12 @@ public sealed class TelemetryTests
             ("pbft.crypto.duration", "s"),
             ("pbft.link.queue", "By"),
             ("pbft.replica.state", "{replica}"),
+            ("pbft.link.dials", "{dial}"),
+            ("pbft.accusations", "{accusation}"), // nobody has lied, but counters begin at 0
+            ("pbft.client.receiver.failures", "{failure}"),
         ];
         // The receiver's output is read in the background.
         await Poll.UntilNoneAsync(async () => FindMissing().FirstOrDefault());
-        // Either end may open a link, so not every replica reports this metric.
-        Assert.Contains(receiver.Metrics(), static metric => metric is (_, "pbft.link.dials", "{dial}", not ""));
 
         IEnumerable<string> FindMissing()
         {

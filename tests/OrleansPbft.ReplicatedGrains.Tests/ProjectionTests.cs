@@ -381,6 +381,7 @@ public sealed class ProjectionTests : IAsyncDisposable
 
         _rig.Time.Advance(TimeSpan.FromSeconds(61));
         await WaitForMetricAsync(projection, "lag", 61);
+        await WaitForMetricAsync(projection, "changes", 0);
         Assert.Equal(HealthStatus.Unhealthy, await _rig.CheckHealthAsync());
 
         released.SetResult();

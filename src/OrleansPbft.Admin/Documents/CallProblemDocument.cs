@@ -22,6 +22,8 @@ public sealed record CallProblemDocument
     /// </summary>
     public const string Abandoned = "abandoned";
 
+    internal static readonly string[] Kinds = [NotAgreed, NotFinished, Outvoted, Abandoned];
+
     /// <summary><see cref="NotAgreed"/>, <see cref="NotFinished"/>, <see cref="Outvoted"/> or <see cref="Abandoned"/>.</summary>
     public required string Kind { get; init; }
 

@@ -36,7 +36,7 @@ internal sealed class GuardedReceiver(IEnvelopeReceiver receiver) : IEnvelopeRec
         }
         catch (Exception failure)
         {
-            ClientMetrics.OnReceiverFailed(failure);
+            ClientMetrics.OnReceiverFailed();
             OnFailed(failure);
         }
     }

@@ -43,6 +43,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         _queue = new(() => _context, _gate, _timer, new(recent, isRead: false), OnResumed);
         _errors = new(() => _context);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
+        ClientMetrics.Publish();
         context.Mailbox.Add(this);
     }
 

@@ -1,11 +1,27 @@
 using System.Diagnostics.Metrics;
+using System.Runtime.CompilerServices;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Client;
 
 /// <summary>The metrics of all clients of a process.</summary>
 internal static class ClientMetrics
 {
+    private static readonly string[] ReadNames = ["accepted", "asked-again", "ordered"];
+    private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();
+    private static readonly string[] FailureNames =
+    [
+        nameof(PbftTimeoutException),
+        nameof(PbftBusyException),
+        nameof(PbftConnectionException),
+        nameof(PbftNotListedException),
+        nameof(PbftSessionLostException),
+        nameof(PbftResultDroppedException),
+        nameof(PbftFaultyClusterException),
+        nameof(System.Security.Cryptography.CryptographicException),
+    ];
+
     private static readonly Meter Meter = new(PbftTelemetry.Name);
     private static readonly Histogram<double> Durations = Meter.CreateHistogram(
         "pbft.client.request.duration",
@@ -15,55 +31,56 @@ internal static class ClientMetrics
         advice: MetricBuckets.Seconds
     );
 
-    private static readonly Counter<long> Failures = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter Failures = new TaggedCounter(
+        Meter,
         "pbft.client.requests.failed",
         "{request}",
         "Requests that ended without an accepted answer."
-    );
+    ).Declare(PbftTelemetry.Reason, FailureNames);
 
-    private static readonly Counter<long> Rejected = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter Rejected = new TaggedCounter(
+        Meter,
         "pbft.client.envelopes.rejected",
         "{envelope}",
         "Replies that did not prove their sender."
-    );
+    ).Declare(PbftTelemetry.Reason, RejectNames);
 
-    private static readonly Counter<long> Reads = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter Reads = new TaggedCounter(
+        Meter,
         "pbft.client.reads",
         "{read}",
         "Reads that were accepted, asked again, or ordered instead, by outcome."
-    );
+    ).Declare(PbftTelemetry.Outcome, ReadNames);
 
-    private static readonly Counter<long> Retransmissions = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter Retransmissions = new TaggedCounter(
+        Meter,
         "pbft.client.retransmissions",
         "{request}",
         "Requests sent again because no answer had come."
-    );
+    ).Declare();
 
-    private static readonly Counter<long> ReceiverFailures = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter ReceiverFailures = new TaggedCounter(
+        Meter,
         "pbft.client.receiver.failures",
         "{failure}",
         "Exceptions while a client handled a message: a defect of the client or its observer."
-    );
+    ).Declare();
 
-    private static readonly string[] ReadNames = ["accepted", "asked-again", "ordered"];
-
-    private static readonly string[] RejectNames = Enum.GetNames<RejectReason>();
+    /// <summary>Publishes the metrics, so that their series exist before a client's first event.</summary>
+    public static void Publish() => RuntimeHelpers.RunClassConstructor(typeof(ClientMetrics).TypeHandle);
 
     public static void OnAccepted(TimeSpan duration) => Durations.Record(duration.TotalSeconds);
 
-    public static void OnFailed(Exception cause) =>
-        Failures.Add(1, new KeyValuePair<string, object?>(PbftTelemetry.Reason, cause.GetType().Name));
+    public static void OnFailed(Exception cause) => Failures.Add(1, new(PbftTelemetry.Reason, cause.GetType().Name));
 
     public static void OnRetransmitted() => Retransmissions.Add(1);
 
-    public static void OnReceiverFailed(Exception failure) =>
-        ReceiverFailures.Add(1, new KeyValuePair<string, object?>(PbftTelemetry.ErrorType, failure.GetType().FullName));
+    public static void OnReceiverFailed() => ReceiverFailures.Add(1);
 
-    public static void OnRead(ReadOutcome outcome) =>
-        Reads.Add(1, new KeyValuePair<string, object?>(PbftTelemetry.Outcome, ReadNames[(int)outcome]));
+    public static void OnRead(ReadOutcome outcome) => Reads.Add(1, new(PbftTelemetry.Outcome, ReadNames[(int)outcome]));
 
     public static void OnRejected(RejectReason reason) =>
-        Rejected.Add(1, new KeyValuePair<string, object?>(PbftTelemetry.Reason, RejectNames[(int)reason]));
+        Rejected.Add(1, new(PbftTelemetry.Reason, RejectNames[(int)reason]));
 }
 
 /// <summary>The outcome of an attempt at a quorum read.</summary>

@@ -57,6 +57,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         _events = history.EventsOf(id);
         _history = history;
         _metrics = metrics;
+        metrics.Declare(id.Index, options.Cluster.Replicas);
         _clock = clock;
         _log = log;
         _requests = new(_source);

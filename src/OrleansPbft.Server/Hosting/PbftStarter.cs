@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
@@ -25,6 +26,7 @@ internal sealed class PbftStarter(
     {
         metrics.Observe(() => nodes.All.Select(static replica => replica.Gauges));
         metrics.ObserveHealth(() => nodes.All.Select(static replica => (replica.Id.Index, replica.Health)));
+        ClientMetrics.Publish(); // the silo creates its clients only for their first calls
         await nodes.StartAsync(cancellationToken);
         var cluster = epochs.Cluster;
         log.ClusterStarted(cluster.Id, cluster.Options.Cluster, cluster.Service, options.Value.HasJournals);

@@ -14,7 +14,7 @@ internal static partial class TransportLog
     public static partial void ConnectionClosed(this ILogger log, string connection, CloseCause cause);
 
     [LoggerMessage(3103, LogLevel.Debug, "Client connection refused: {Reason}")]
-    public static partial void ConnectionRefused(this ILogger log, string reason);
+    public static partial void ConnectionRefused(this ILogger log, ClientRefusal reason);
 
     [LoggerMessage(3201, LogLevel.Information, "The link to {Peer} is open ({Protocol}, {Sockets} sockets)")]
     public static partial void LinkOpened(

@@ -1,9 +1,10 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The metrics of a replica's journal. Nothing is measured if nobody listens.</summary>
+/// <summary>The metrics of a replica's journal. Flushes are timed only if somebody listens.</summary>
 internal readonly struct JournalMetrics(ReplicaId replica)
 {
     private static readonly Meter Meter = new("OrleansPbft");
@@ -35,13 +36,15 @@ internal readonly struct JournalMetrics(ReplicaId replica)
         }
     );
 
-    private static readonly Counter<long> Written = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter Written = new(
+        Meter,
         "pbft.journal.written",
         "By",
         "Bytes of records that were made durable."
     );
 
-    private static readonly Counter<long> NotDeleted = Meter.CreateCounter<long>(
+    private static readonly TaggedCounter NotDeleted = new(
+        Meter,
         "pbft.journal.delete.failures",
         "{file}",
         "Files that are not needed any more and could not be deleted: they take room."
@@ -50,14 +53,20 @@ internal readonly struct JournalMetrics(ReplicaId replica)
     private readonly KeyValuePair<string, object?> _replica = new("pbft.replica", replica.Index);
 
     /// <summary>Returns the time at which a flush begins, or 0 if nobody listens.</summary>
-    public static long Begin() => Durations.Enabled || Written.Enabled ? Stopwatch.GetTimestamp() : 0;
+    public static long Begin() => Durations.Enabled ? Stopwatch.GetTimestamp() : 0;
+
+    /// <summary>Begins the replica's counters at 0.</summary>
+    public void Declare()
+    {
+        Written.Declare(_replica);
+        NotDeleted.Declare(_replica);
+    }
 
     /// <summary>Counts a flush, and the bytes that it made durable.</summary>
     public void OnFlushed(long began, long bytes)
     {
-        if (began == 0)
-            return;
-        Durations.Record(Stopwatch.GetElapsedTime(began).TotalSeconds, _replica);
+        if (began != 0)
+            Durations.Record(Stopwatch.GetElapsedTime(began).TotalSeconds, _replica);
         Written.Add(bytes, _replica);
     }
 

@@ -41,6 +41,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         _storage = storage;
         _options = options;
         _metrics = new(replica);
+        _metrics.Declare();
         _codec = new(cluster);
         _log = log;
         _rows = rows;

@@ -49,6 +49,26 @@ public sealed partial class TelemetryPageTests
         Assert.True(told.Length > 40);
     }
 
+    /// <summary>
+    /// The name of each counter in Prometheus, and its labels. Those of grain methods begin with a method's first call.
+    /// </summary>
+    internal static IEnumerable<(string Name, string[] Labels)> CountersFromZero =>
+        from cells in Rows("metric")
+        let name = Code(cells[0]).Replace('.', '_')
+        where cells[1] is "counter" or "up-down counter" && !name.StartsWith("pbft_method_", StringComparison.Ordinal)
+        select (
+            name + (cells[2] == "By" ? "_bytes" : "") + (cells[1] == "counter" ? "_total" : ""),
+            Array.ConvertAll(Captures(CodeSpan(), cells[3]), static label => label.Replace('.', '_'))
+        );
+
+    /// <summary>Other instruments lose what they count before an exporter listens, and so cannot show it a 0.</summary>
+    [Fact]
+    public void Each_counter_keeps_its_own_sums() =>
+        Assert.All(
+            Instruments().Where(static instrument => KindOf(instrument) is "counter" or "up-down counter"),
+            static counter => Assert.True(counter.IsObservable, $"{counter.Name} must be a {nameof(TaggedCounter)}.")
+        );
+
     [Fact]
     public void The_page_lists_exactly_the_spans_that_exist()
     {
@@ -166,7 +186,7 @@ public sealed partial class TelemetryPageTests
         instrument.GetType().Name switch
         {
             "Counter`1" or "ObservableCounter`1" => "counter",
-            "UpDownCounter`1" => "up-down counter",
+            "UpDownCounter`1" or "ObservableUpDownCounter`1" => "up-down counter",
             "Histogram`1" => "histogram",
             "ObservableGauge`1" => "gauge",
             var other => other,
@@ -193,7 +213,7 @@ public sealed partial class TelemetryPageTests
         new ReplicaLinkMetrics(factory).Observe(static () => []);
         _ = new ClientPortMetrics(factory);
         _ = MethodMetrics.CreateProfiler(factory, TimeProvider.System);
-        ClientMetrics.OnRetransmitted();
+        ClientMetrics.Publish();
         _ = CryptographyMetrics.Begin();
         _ = JournalMetrics.Begin();
         listener.Start();

@@ -7,6 +7,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OpenTelemetry.Exporter;
 using OrleansPbft.Admin.Tests;
+using OrleansPbft.Core;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Storage;
@@ -54,6 +55,37 @@ public sealed class MonitoringTests : IAsyncDisposable
             Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(path));
         _http.DefaultRequestHeaders.Host = _http.BaseAddress!.Authority;
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync($"{ours.Urls.Single()}/metrics"));
+    }
+
+    /// <summary>The member has no peer and no client, so few events can have happened.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Each_counter_is_scraped_with_its_labels_before_its_first_event()
+    {
+        await StartAsync(AnyPort, silo => silo.AddPbftFederationMember(_folders[2]).AddPbftEndpoints(AnyPort));
+
+        var metrics = await _http.GetStringAsync("/metrics", Cancelled);
+
+        Assert.NotEmpty(TelemetryPageTests.CountersFromZero);
+        Assert.All(TelemetryPageTests.CountersFromZero, counter =>
+            Assert.Matches(
+                $@"\n{counter.Name}\{{{string.Concat(counter.Labels.Select(static label => $"(?=.*{label}=)"))}",
+                metrics
+            )
+        );
+        Assert.All(Enum.GetNames<EvidenceKind>(), kind =>
+            Assert.Matches(
+                $$"""\npbft_accusations_total\{.*pbft_evidence="{{kind}}".*pbft_replica="2".*\} 0\b""",
+                metrics
+            )
+        );
+        Assert.All([0, 1, 3], peer =>
+            Assert.Matches(
+                $$"""\npbft_link_dials_total\{.*pbft_outcome="Opened".*pbft_peer="{{peer}}".*\} 0\b""",
+                metrics
+            )
+        );
+        Assert.DoesNotContain("\"None\"", metrics, StringComparison.Ordinal);
     }
 
     [Fact]

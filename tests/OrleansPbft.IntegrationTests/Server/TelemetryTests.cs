@@ -165,8 +165,7 @@ public sealed class TelemetryTests
 
         await client.SubmitAsync([1]);
         client.SendTo(0, new byte[] { 1, 2, 3 });
-        await rejected.WaitForMeasurementsAsync(1, SafetyNet.Limit);
-        await Task.Yield(); // leaves the thread that recorded the measurement, so as not to block it
+        await Poll.UntilAsync(() => rejected.ReadSum() > 0);
 
         Assert.Equal(1, Gauge("pbft.last_executed"));
         Assert.Equal(0, Gauge("pbft.view"));
@@ -176,7 +175,7 @@ public sealed class TelemetryTests
         Assert.Equal(0, Gauge("pbft.queue.depth"));
         Assert.Equal([1], OfReplica(batches));
         Assert.Equal(4, OfReplica(phases).Length);
-        Assert.Equal([1], OfReplica(rejected));
+        Assert.Equal(1, rejected.ReadSum(static series => series.Tags["pbft.replica"] is 0));
 
         long Gauge(string name)
         {

@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
@@ -31,11 +32,14 @@ internal sealed record ReplicaGauges(
 );
 
 /// <summary>
-/// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs
-/// nothing.
+/// All metrics of the replicas of one process (docs/reference/telemetry.md). A histogram or a gauge that nobody listens to
+/// costs nothing.
 /// </summary>
 internal sealed class ReplicaMetrics : IDisposable
 {
+    private const string Problem = "pbft.problem";
+    private const string Evidence = "pbft.evidence";
+
     private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
 
     // The tags of all replicas and peers, made once so that recording allocates nothing.
@@ -44,19 +48,19 @@ internal sealed class ReplicaMetrics : IDisposable
 
     private readonly Histogram<double> _phases;
     private readonly Histogram<long> _batchSizes;
-    private readonly Counter<long> _rejected;
-    private readonly Counter<long> _ignored;
-    private readonly Counter<long> _busy;
-    private readonly Counter<long> _deferred;
-    private readonly Counter<long> _callProblems;
-    private readonly Counter<long> _accusations;
-    private readonly Counter<long> _resent;
-    private readonly Counter<long> _suspicions;
-    private readonly Counter<long> _viewChanges;
+    private readonly TaggedCounter _rejected;
+    private readonly TaggedCounter _ignored;
+    private readonly TaggedCounter _busy;
+    private readonly TaggedCounter _deferred;
+    private readonly TaggedCounter _callProblems;
+    private readonly TaggedCounter _accusations;
+    private readonly TaggedCounter _resent;
+    private readonly TaggedCounter _suspicions;
+    private readonly TaggedCounter _viewChanges;
     private readonly Histogram<double> _viewChangeDurations;
     private readonly Histogram<double> _checkpoints;
     private readonly Histogram<double> _transfers;
-    private readonly Counter<long> _transferred;
+    private readonly TaggedCounter _transferred;
 
     public ReplicaMetrics()
     {
@@ -120,6 +124,27 @@ internal sealed class ReplicaMetrics : IDisposable
     /// True if a metrics listener collects the durations of the PBFT phases, such as prepare and commit.
     /// </summary>
     public bool TimesPhases => _phases.Enabled;
+
+    /// <summary>Begins the counters of a replica at 0. They keep their sums if an earlier epoch had that replica.</summary>
+    public void Declare(int replica, int replicas)
+    {
+        var tag = ReplicaTags[replica];
+        _rejected.Declare(
+            PbftTelemetry.Reason,
+            [.. Enum.GetNames<RejectReason>(), .. Enum.GetNames<DropReason>()],
+            tag
+        );
+        _ignored.Declare(PbftTelemetry.Reason, IgnoreNames, tag);
+        _busy.Declare(tag);
+        _deferred.Declare(tag);
+        _callProblems.Declare(Problem, CallProblemDocument.Kinds, tag);
+        _accusations.Declare(Evidence, Enum.GetNames<EvidenceKind>(), tag);
+        _suspicions.Declare(PbftTelemetry.Cause, Enum.GetNames<SuspicionCause>(), tag);
+        _viewChanges.Declare(PbftTelemetry.Cause, ViewTimeline.Causes, tag);
+        _transferred.Declare(tag);
+        foreach (var peer in Enumerable.Range(0, replicas).Where(peer => peer != replica))
+            _resent.Declare(tag, PeerTags[peer]);
+    }
 
     /// <summary>Adds the gauges, which are read on demand.</summary>
     public void Observe(Func<IEnumerable<ReplicaGauges>> replicas)
@@ -327,10 +352,10 @@ internal sealed class ReplicaMetrics : IDisposable
     public void OnDeferred(int replica, long requests) => _deferred.Add(requests, ReplicaTags[replica]);
 
     public void OnCallProblem(int replica, string kind) =>
-        _callProblems.Add(1, ReplicaTags[replica], new("pbft.problem", kind));
+        _callProblems.Add(1, ReplicaTags[replica], new(Problem, kind));
 
     public void OnAccusation(int replica, EvidenceKind kind) =>
-        _accusations.Add(1, ReplicaTags[replica], new("pbft.evidence", kind.ToString()));
+        _accusations.Add(1, ReplicaTags[replica], new(Evidence, kind.ToString()));
 
     public void OnResent(int replica, int peer, long messages) =>
         _resent.Add(messages, ReplicaTags[replica], PeerTags[peer]);
@@ -381,6 +406,5 @@ internal sealed class ReplicaMetrics : IDisposable
     private Histogram<double> Seconds(string name, string description) =>
         Meter.CreateHistogram(name, "s", description, tags: null, advice: MetricBuckets.Seconds);
 
-    private Counter<long> Counter(string name, string unit, string description) =>
-        Meter.CreateCounter<long>(name, unit, description);
+    private TaggedCounter Counter(string name, string unit, string description) => new(Meter, name, unit, description);
 }

@@ -163,7 +163,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         if (!context.WebSockets.IsWebSocketRequest)
         {
             return new(
-                "NotWebSocket",
+                ClientRefusal.NotWebSocket,
                 StatusCodes.Status400BadRequest,
                 "This is the client port. It accepts only WebSocket connections. For HTTP, see /openapi/v1.json."
             );
@@ -172,7 +172,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         if (!context.WebSockets.WebSocketRequestedProtocols.Contains(LinkFrame.Subprotocol))
         {
             return new(
-                "OtherProtocol",
+                ClientRefusal.OtherProtocol,
                 StatusCodes.Status400BadRequest,
                 $"The client port requires the WebSocket subprotocol {LinkFrame.Subprotocol}. Use a client of the same release of OrleansPbft as this silo."
             );
@@ -182,7 +182,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         if (Caller.Of(context).IsForeignPage)
         {
             return new(
-                "OtherOrigin",
+                ClientRefusal.OtherOrigin,
                 StatusCodes.Status403Forbidden,
                 "Web pages of other sites may not use the client port."
             );
@@ -192,7 +192,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         if (cluster.Length > 0 && cluster != gateway.Membership.ClusterId.ToString())
         {
             return new(
-                "OtherCluster",
+                ClientRefusal.OtherCluster,
                 StatusCodes.Status421MisdirectedRequest,
                 $"This silo serves the cluster {gateway.Membership.ClusterId}."
             );
@@ -202,18 +202,20 @@ internal sealed class ClientPort : IHostedLifecycleService
         var epoch = EpochParameter.Read(context) ?? own;
         if (epoch < own)
             return new(
-                "OldEpoch",
+                ClientRefusal.OldEpoch,
                 StatusCodes.Status410Gone,
                 $"Epoch {epoch} has ended. {ClusterFile.EpochsPath} proves what followed."
             );
         if (epoch > own || !gateway.IsServing)
             return new(
-                "NoReplica",
+                ClientRefusal.NoReplica,
                 StatusCodes.Status503ServiceUnavailable,
                 $"This silo runs no replica of epoch {epoch} now."
             );
 
-        return _isStopping ? new("Stopping", StatusCodes.Status503ServiceUnavailable, "This silo is stopping.") : null;
+        return _isStopping
+            ? new(ClientRefusal.Stopping, StatusCodes.Status503ServiceUnavailable, "This silo is stopping.")
+            : null;
     }
 
     private Task RefuseAsync(HttpContext context, Obstacle obstacle)
@@ -223,5 +225,5 @@ internal sealed class ClientPort : IHostedLifecycleService
         return TypedResults.Problem(obstacle.Detail, statusCode: obstacle.Status).ExecuteAsync(context);
     }
 
-    private sealed record Obstacle(string Reason, int Status, string Detail);
+    private sealed record Obstacle(ClientRefusal Reason, int Status, string Detail);
 }

@@ -1,51 +1,73 @@
 using System.Diagnostics.Metrics;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
 /// <summary>The metrics of each <see cref="ReplicaLink"/>.</summary>
 internal sealed class ReplicaLinkMetrics
 {
-    private readonly UpDownCounter<long> _open;
-    private readonly Counter<long> _refused;
-    private readonly Counter<long> _closed;
-    private readonly Counter<long> _sent;
-    private readonly Counter<long> _received;
-    private readonly Counter<long> _receivedBytes;
-    private readonly Counter<long> _dropped;
-    private readonly Counter<long> _dials;
+    private const string Peer = "pbft.peer";
+    private const string Reason = "pbft.reason";
+    private const string Outcome = "pbft.outcome";
+
+    private readonly TaggedCounter _open;
+    private readonly TaggedCounter _refused;
+    private readonly TaggedCounter _closed;
+    private readonly TaggedCounter _sent;
+    private readonly TaggedCounter _received;
+    private readonly TaggedCounter _receivedBytes;
+    private readonly TaggedCounter _dropped;
+    private readonly TaggedCounter _dials;
     private readonly Meter _meter;
 
     public ReplicaLinkMetrics(IMeterFactory meters)
     {
         var meter = _meter = meters.Create("OrleansPbft");
-        _open = meter.CreateUpDownCounter<long>("pbft.link.connections", "{connection}", "Connections with peers.");
-        _refused = meter.CreateCounter<long>(
+        _open = new TaggedCounter(
+            meter,
+            "pbft.link.connections",
+            "{connection}",
+            "Connections with peers.",
+            isUpDown: true
+        ).Declare();
+        _refused = new TaggedCounter(
+            meter,
             "pbft.link.connections.refused",
             "{connection}",
             "Links refused before they were open, by reason."
-        );
-        _closed = meter.CreateCounter<long>(
+        ).Declare(Reason, Enum.GetNames<LinkRefusal>());
+        _closed = new TaggedCounter(
+            meter,
             "pbft.link.connections.closed",
             "{connection}",
             "Links that ended, by cause."
-        );
-        _sent = meter.CreateCounter<long>("pbft.link.envelopes.sent", "{envelope}", "Envelopes queued for a peer.");
-        _received = meter.CreateCounter<long>(
+        ).Declare(Reason, Enum.GetNames<LinkEnd>());
+        _sent = new TaggedCounter(
+            meter,
+            "pbft.link.envelopes.sent",
+            "{envelope}",
+            "Envelopes queued for a peer."
+        ).Declare();
+        _received = new TaggedCounter(
+            meter,
             "pbft.link.envelopes.received",
             "{envelope}",
             "Envelopes received from peers, before any check."
-        );
-        _receivedBytes = meter.CreateCounter<long>(
+        ).Declare();
+        _receivedBytes = new TaggedCounter(
+            meter,
             "pbft.link.received",
             "By",
             "Bytes of envelopes received from peers."
-        );
-        _dials = meter.CreateCounter<long>(
+        ).Declare();
+        _dials = new(
+            meter,
             "pbft.link.dials",
             "{dial}",
             "Attempts to connect to a peer, by peer and outcome. All after the first that opened are reconnections."
         );
-        _dropped = meter.CreateCounter<long>(
+        _dropped = new(
+            meter,
             "pbft.link.envelopes.dropped",
             "{envelope}",
             "Envelopes dropped because a peer's queue was full, by peer."
@@ -60,29 +82,31 @@ internal sealed class ReplicaLinkMetrics
                 queues()
                     .Select(static queue => new Measurement<long>(
                         queue.Bytes,
-                        new KeyValuePair<string, object?>("pbft.peer", queue.Peer)
+                        new KeyValuePair<string, object?>(Peer, queue.Peer)
                     )),
             "By",
             "Bytes waiting to be sent, by peer."
         );
 
+    /// <summary>Begins the counters of a peer at 0.</summary>
+    public void Declare(int peer)
+    {
+        _dials.Declare(Outcome, ["Opened", "Failed"], new(Peer, peer));
+        _dropped.Declare(new(Peer, peer));
+    }
+
     /// <summary>Counts an attempt to connect to a peer.</summary>
     public void OnDialled(int peer, bool isOpen) =>
-        _dials.Add(
-            1,
-            new KeyValuePair<string, object?>("pbft.peer", peer),
-            new KeyValuePair<string, object?>("pbft.outcome", isOpen ? "Opened" : "Failed")
-        );
+        _dials.Add(1, new(Peer, peer), new(Outcome, isOpen ? "Opened" : "Failed"));
 
     public void OnOpened() => _open.Add(1);
 
-    public void OnRefused(LinkRefusal reason) =>
-        _refused.Add(1, new KeyValuePair<string, object?>("pbft.reason", reason.ToString()));
+    public void OnRefused(LinkRefusal reason) => _refused.Add(1, new(Reason, reason.ToString()));
 
     public void OnClosed(LinkEnd cause)
     {
         _open.Add(-1);
-        _closed.Add(1, new KeyValuePair<string, object?>("pbft.reason", cause.ToString()));
+        _closed.Add(1, new(Reason, cause.ToString()));
     }
 
     public void OnSent() => _sent.Add(1);
@@ -93,6 +117,5 @@ internal sealed class ReplicaLinkMetrics
         _receivedBytes.Add(bytes);
     }
 
-    public void OnDropped(int peer, int envelopes) =>
-        _dropped.Add(envelopes, new KeyValuePair<string, object?>("pbft.peer", peer));
+    public void OnDropped(int peer, int envelopes) => _dropped.Add(envelopes, new(Peer, peer));
 }

@@ -94,6 +94,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
             {
                 if (next is null)
                     return null;
+                _metrics.Declare(next.Route.Peer.Index);
                 var kept = Array.Find(before, link => next.Route.Continues(link.Route));
                 if (kept is not null)
                     kept.Enter(next.Route);

@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.Telemetry;
 
@@ -33,7 +34,7 @@ public sealed class ReplicaObserverTests : IDisposable
 
         _replica.ReportEvent(ProtocolEventKind.Deferred, at: 1, amount: 5);
 
-        Assert.Equal(5, deferred.GetMeasurementSnapshot().EvaluateAsCounter());
+        Assert.Equal(5, deferred.ReadSum());
     }
 
     /// <summary>
