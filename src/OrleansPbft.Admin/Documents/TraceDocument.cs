@@ -75,6 +75,12 @@ public sealed record TraceDocument
     /// <summary>The first eight digits of the id of the first request's client; null if there is none.</summary>
     public string? Client { get; init; }
 
+    /// <summary>
+    /// The name of the batch's first operation, such as <c>KeyValueStore.Put</c> or <c>Account.Deposit</c>; null if
+    /// there is none. It has no key and no arguments, which may be confidential.
+    /// </summary>
+    public string? Operation { get; init; }
+
     /// <summary>The id of the trace in OpenTelemetry, in 32 hexadecimal digits; null if it is not sampled.</summary>
     public string? TraceId { get; init; }
 
@@ -172,6 +178,12 @@ public sealed record TraceMessageDocument
     /// message was observed.
     /// </summary>
     public const string Unseen = "unseen";
+
+    /// <summary>
+    /// How long a message may be on its way before it is called missing, in microseconds. If it arrives later, it is no
+    /// longer missing.
+    /// </summary>
+    internal const long GraceUs = 100_000;
 
     /// <summary>
     /// request, forward, draft, endorsement, pre-prepare, prepare, commit, reply, checkpoint, suspect, view-change or

@@ -80,6 +80,9 @@ public sealed record TraceSummaryDocument
     /// <summary>The first eight digits of the id of the first request's client; null if there is none.</summary>
     public string? Client { get; init; }
 
+    /// <inheritdoc cref="TraceDocument.Operation"/>
+    public string? Operation { get; init; }
+
     /// <summary>How many messages are missing or contradict the others.</summary>
     public required int Anomalies { get; init; }
 

@@ -27,6 +27,7 @@ internal sealed class ProtocolHistory
 
     private readonly ClusterSize _cluster;
     private readonly ReplicaSet _hosted;
+    private readonly IReadOnlyList<string> _services;
     private readonly HostClock _clock;
     private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
     private readonly RecentEvents _events = new(EventsKept);
@@ -36,9 +37,16 @@ internal sealed class ProtocolHistory
 
     /// <summary>Allocates everything that the history will need.</summary>
     /// <param name="isKept">Whether to keep a history. Spans and metrics work either way.</param>
-    internal ProtocolHistory(ProtocolOptions options, ImmutableArray<ReplicaId> hosted, bool isKept, TimeProvider time)
+    internal ProtocolHistory(
+        ProtocolOptions options,
+        ImmutableArray<ReplicaId> hosted,
+        IReadOnlyList<string> services,
+        bool isKept,
+        TimeProvider time
+    )
     {
         _cluster = options.Cluster;
+        _services = services;
         _clock = new(time);
         _timelines = new ReplicaTimelines?[_cluster.Replicas];
         IsKept = isKept;
@@ -62,7 +70,7 @@ internal sealed class ProtocolHistory
     /// <summary>The number of the newest event; 0 if there is none.</summary>
     public long LastEvent => _events.Last;
 
-    private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds);
+    private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds, _services);
 
     /// <summary>Lists the newest traces. A trace is the diagram of one batch, view change or checkpoint.</summary>
     /// <param name="kind">The <see cref="TraceDocument.Kind"/> to list; null for all.</param>

@@ -18,7 +18,7 @@ internal sealed class SiloEpoch(EpochContext cluster, ClusterKind kind, PbftOpti
 
     // Made on first use, because it is large.
     private readonly Lazy<ProtocolHistory> _history = new(() =>
-        new(cluster.Options, cluster.Hosted, options.Telemetry.Recorder, time)
+        new(cluster.Options, cluster.Hosted, cluster.Info.Services, options.Telemetry.Recorder, time)
     );
 
     public EpochContext Cluster => cluster;

@@ -229,7 +229,8 @@ public sealed class DiagramTests
         var scope = new DiagramScope(
             new(4),
             ReplicaSet.Empty.With(new(2)),
-            own.ExecutedAt + (10 * DiagramScope.GraceUs)
+            own.ExecutedAt + (10 * TraceMessageDocument.GraceUs),
+            ["KeyValueStore"]
         );
         var trace = SlotDiagram
             .Draw(scope, 1, [null, null, own, null], (_, _) => default, static _ => [])

@@ -180,7 +180,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
         var (disk, clock) = (new SimulatedStorage(), new HostClock(_time));
         var options = new JournalOptions { SegmentBytes = 1 << 20, Inline = true };
         var journal = JournalDirectory.Acquire(disk, cluster.Membership.Id, id, options).Open();
-        var history = new ProtocolHistory(Options, [id], true, _time);
+        var history = new ProtocolHistory(Options, [id], ["KeyValueStore"], true, _time);
         var log = NullLogger.Instance;
         var resources = new ReplicaResources
         {

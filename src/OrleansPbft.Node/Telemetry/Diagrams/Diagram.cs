@@ -33,6 +33,8 @@ internal sealed class Diagram(DiagramScope scope)
 
     public string? Client { get; init; }
 
+    public string? Operation { get; init; }
+
     public string? TraceId { get; init; }
 
     public required bool Complete { get; init; }
@@ -65,6 +67,7 @@ internal sealed class Diagram(DiagramScope scope)
             Digest = Digest,
             Requests = Requests,
             Client = Client,
+            Operation = Operation,
             TraceId = TraceId,
             Complete = Complete,
             Messages =
@@ -102,6 +105,7 @@ internal sealed class Diagram(DiagramScope scope)
             Sequence = Sequence,
             Requests = Requests,
             Client = Client,
+            Operation = Operation,
             Anomalies = Arrows.All.Count(static arrow =>
                 arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
             ),

@@ -1,3 +1,5 @@
+using OrleansPbft.Admin;
+
 namespace OrleansPbft.Node;
 
 /// <summary>
@@ -5,14 +7,9 @@ namespace OrleansPbft.Node;
 /// the time of drawing.
 /// </summary>
 /// <param name="Now">Now, in microseconds since 1970.</param>
-internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now)
+/// <param name="Services">The names of the cluster's services, which name its operations.</param>
+internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now, IReadOnlyList<string> Services)
 {
-    /// <summary>
-    /// How long a message may be on its way before it is called missing, in microseconds. If it arrives later, it is no
-    /// longer missing.
-    /// </summary>
-    public const long GraceUs = 100_000;
-
     /// <summary>
     /// How many of this process's replicas must have finished the batch, view change or checkpoint before its diagram
     /// is complete.
@@ -22,8 +19,8 @@ internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long
     /// <summary>True if the replica runs in this process, so that its timelines are available.</summary>
     public bool IsHosted(int replica) => Hosted.Contains(new(replica));
 
-    /// <summary>True if <see cref="GraceUs"/> has passed since a due time. False for 0, which means never.</summary>
-    public bool IsOverdue(long dueAt) => dueAt != 0 && Now - dueAt > GraceUs;
+    /// <summary>True if a message due at this time is missing by now. False for 0, which means never.</summary>
+    public bool IsOverdue(long dueAt) => dueAt != 0 && Now - dueAt > TraceMessageDocument.GraceUs;
 
     /// <summary>The earlier of two times, where 0 means never.</summary>
     public static long Earlier(long first, long other) =>

@@ -73,17 +73,19 @@ internal sealed class SlotDiagram
     private Diagram Draw(long sequence)
     {
         var client = Batch is { Requests: > 0 } ? Batch.First.Id.Client.ToString()[..8] : null;
+        var operation = Batch is { Requests: > 0 } ? NameOf(Batch.Operation) : null;
         var diagram = new Diagram(_scope)
         {
             Id = $"n{sequence}",
             Kind = TraceDocument.RequestKind,
             View = _view.Number,
             Sequence = sequence,
-            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client)}{Failure}",
+            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client, operation)}{Failure}",
             Primary = _primary,
             Digest = DigestStart.Show(_agreed),
             Requests = Batch?.Requests,
             Client = client,
+            Operation = operation,
             TraceId = _known
                 .Select(static slot => slot.TraceId?.ToString())
                 .FirstOrDefault(static id => id is not null),
@@ -168,20 +170,23 @@ internal sealed class SlotDiagram
             );
     }
 
-    private string DescribeBatch(string? client) =>
+    private string DescribeBatch(string? client, string? operation) =>
         Batch?.Requests switch
         {
             null => "an unknown batch",
             0 => "an empty batch, to fill a gap",
-            1 => $"1 request of {client}{Called}",
-            _ => $"{Batch.Requests} requests, the first of {client}{Called}",
+            1 => $"1 request of {client}: {operation}",
+            _ => $"{Batch.Requests} requests, the first of {client}: {operation}",
         };
 
-    /// <summary>
-    /// The grain method that the first request calls, if any. The grain's key is omitted, because it may be
-    /// confidential.
-    /// </summary>
-    private string Called => GrainCall.NameIn(Batch!.Operation, withKey: false) is { } name ? $": {name}" : "";
+    /// <summary>Names an operation as its span does. A signed call's first bytes do not name its method.</summary>
+    private string NameOf(ReadOnlySpan<byte> operation) =>
+        CallSpans.NameOf(operation, _scope.Services) switch
+        {
+            GrainCall.Service when SignedCall.IsToken(_scope.Services.Count == 1 ? operation : operation[1..]) =>
+                "signed call",
+            var name => name,
+        };
 
     private string Failure => Batch is { Trial.HasFailure: true } ? "; a call failed without effect" : "";
 

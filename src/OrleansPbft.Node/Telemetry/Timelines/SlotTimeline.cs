@@ -55,7 +55,7 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     public RequestArrival First;
 
     /// <summary>
-    /// The first bytes of the batch's first operation, which are enough to name the grain method that it calls.
+    /// The first bytes of the batch's first operation, which are enough to name it.
     /// </summary>
     public ReadOnlySpan<byte> Operation => _operation.AsSpan(0, _operationLength);
 

@@ -32,7 +32,7 @@ internal sealed class ObservedReplica : IDisposable
             CheckpointInterval = 8,
             LogWindow = 16,
         };
-        History = new ProtocolHistory(options, [Id], keepsHistory, TimeProvider.System);
+        History = new ProtocolHistory(options, [Id], ["KeyValueStore"], keepsHistory, TimeProvider.System);
         var machine = new Replica(Id, options, new(options, Cluster, new Counter()));
         Timelines = History.TimelinesOf(Id);
         Observer = new(Id, machine, Cluster, options, History, Metrics, new(TimeProvider.System), _log);

@@ -21,8 +21,8 @@ public sealed class SlotDiagramTests
         slots[2].Prepares.Peers[1] = default;
         var sentAt = slots[1].Prepares.Own.At;
 
-        var early = Draw(slots, sentAt + DiagramScope.GraceUs);
-        var late = Draw(slots, sentAt + DiagramScope.GraceUs + 1);
+        var early = Draw(slots, sentAt + TraceMessageDocument.GraceUs);
+        var late = Draw(slots, sentAt + TraceMessageDocument.GraceUs + 1);
 
         Assert.Equal(
             (null, null),
@@ -213,18 +213,19 @@ public sealed class SlotDiagramTests
     }
 
     [Theory]
-    [InlineData("""{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", ": Account.Deposit")]
-    [InlineData(
-        "\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""",
-        ": Account.Deposit"
-    )]
-    [InlineData("""{"grain":"","key":"","call":"Remind","args":[]}""", ": Remind")]
-    [InlineData("""{"grain":"Account","key":"cut off""", "")]
-    [InlineData("""{"grain":"Account","key":1,"call":"Deposit"}""", "")]
-    [InlineData("""{"grain":"Account","key":"\ud800","call":"Deposit"}""", "")]
-    [InlineData("""{"grain":"Account"]""", "")]
-    [InlineData("put greeting", "")]
-    public void The_title_names_the_grain_that_a_request_calls(string operation, string called)
+    [InlineData("\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":[100]}""", "Account.Deposit")]
+    [InlineData("\u0081" + """{"grain":"Account","key":"alice","call":"Deposit","args":["cut off""", "Account.Deposit")]
+    [InlineData("\u0081" + """{"grain":"","key":"","call":"Remind","args":[]}""", "Remind")]
+    [InlineData("\u0081" + """{"grain":"Account","key":"cut off""", "Grains")]
+    [InlineData("\u0081" + """{"grain":"Account","key":1,"call":"Deposit"}""", "Grains")]
+    [InlineData("\u0081" + """{"grain":"Account","key":"\ud800","call":"Deposit"}""", "Grains")]
+    [InlineData("\u0081" + """{"grain":"Account"]""", "Grains")]
+    [InlineData("\u0081", "Grains")]
+    [InlineData("\u0081eyJhbGciOiJFUzI1NiIs", "signed call")]
+    [InlineData("\u0080\u0002greeting", "KeyValueStore.Put")]
+    [InlineData("put greeting", "unknown")]
+    [InlineData("", "unknown")]
+    public void A_trace_names_the_first_operation_of_its_batch(string operation, string name)
     {
         var slots = Agreed();
         var batch = new Batch(
@@ -236,7 +237,10 @@ public sealed class SlotDiagramTests
         slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, Now);
         slots[0].Digest = A;
 
-        Assert.Matches($": 1 request of [^:]+{called}$", Draw(slots).Title);
+        var trace = Draw(slots);
+
+        Assert.Equal(name, trace.Operation);
+        Assert.EndsWith($": 1 request of {trace.Client}: {name}", trace.Title, StringComparison.Ordinal);
     }
 
     /// <summary>A slot on which all four agree, as each recorded it.</summary>
@@ -277,7 +281,8 @@ public sealed class SlotDiagramTests
         return slots;
     }
 
-    private static DiagramScope Everybody(long now) => new(new(4), ReplicaSet.FirstN(4), now);
+    private static DiagramScope Everybody(long now) =>
+        new(new(4), ReplicaSet.FirstN(4), now, ["KeyValueStore", "Grains"]);
 
     private static TraceDocument Draw(SlotTimeline[] slots, long now = Now) =>
         SlotDiagram.Draw(Everybody(now), N, slots, static (_, id) => new() { Id = id }, static _ => []).ToDocument([]);
