@@ -32,7 +32,7 @@ internal static class TraceCommand
             var wanted = parse.GetRequiredValue(id);
             if (wanted == List)
                 return Describe(await TraceListDocument.FetchAsync(endpoints[0], parse.GetValue(limit), cancelled));
-            var trace = await FetchAsync(endpoints, wanted, cancelled);
+            var trace = await FetchAsync(endpoints, wanted, context.Io.Time.GetUtcNow(), cancelled);
             return IsWellFormed(trace)
                 ? Describe(trace, parse.GetValue(all), context.Io)
                 : throw new PbftConnectionException(
@@ -98,7 +98,12 @@ internal static class TraceCommand
     /// Merges the reports of all silos that answer. The first answering silo resolves the id 'last', so that all silos
     /// report on the same trace.
     /// </summary>
-    private static async Task<TraceDocument> FetchAsync(Uri[] endpoints, string id, CancellationToken cancelled)
+    private static async Task<TraceDocument> FetchAsync(
+        Uri[] endpoints,
+        string id,
+        DateTimeOffset now,
+        CancellationToken cancelled
+    )
     {
         if (endpoints.Length == 1)
             return await TraceDocument.FetchAsync(endpoints[0], id, cancelled);
@@ -118,6 +123,6 @@ internal static class TraceCommand
             }
         }
 
-        return reports.Count > 0 ? TraceMerge.Join(reports) : throw problem!;
+        return reports.Count > 0 ? TraceMerge.Join(reports, now) : throw problem!;
     }
 }

@@ -12,7 +12,8 @@ internal static class TraceMerge
 {
     /// <summary>Joins the reports. A single report stays as it is.</summary>
     /// <param name="reports">The report of each silo. There is at least one, and all have the same id.</param>
-    public static TraceDocument Join(IReadOnlyList<TraceDocument> reports)
+    /// <param name="now">The current time. A message that was sent a moment ago may still be on its way.</param>
+    public static TraceDocument Join(IReadOnlyList<TraceDocument> reports, DateTimeOffset now)
     {
         if (reports.Count == 1)
             return reports[0];
@@ -24,7 +25,7 @@ internal static class TraceMerge
                 report.Messages.Select(message => (Report: report, Message: Shift(message, OffsetOf(report, start))))
             )
             .GroupBy(static item => (item.Message.Kind, item.Message.From, item.Message.To))
-            .Select(group => Join([.. group], hosted))
+            .Select(group => Join([.. group], hosted, (now.UtcDateTime - start).TotalMicroseconds))
             .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
             .ThenBy(static message => message.ArrivedUs ?? long.MaxValue)
             .ThenBy(static message => message.Kind, StringComparer.Ordinal)
@@ -64,7 +65,8 @@ internal static class TraceMerge
 
     private static TraceMessageDocument Join(
         (TraceDocument Report, TraceMessageDocument Message)[] reports,
-        int[] hosted
+        int[] hosted,
+        double nowUs
     )
     {
         var first = reports[0].Message;
@@ -78,6 +80,7 @@ internal static class TraceMerge
             worst is not null ? (worst.Mark, worst.Note)
             : !isSeen ? (TraceMessageDocument.Unseen, first.Note)
             : first.To == TraceMessageDocument.Client || first.From == TraceMessageDocument.Client ? (null, first.Note)
+            : arrived is null && nowUs - sent <= TraceMessageDocument.GraceUs ? (null, first.Note)
             : arrived is null ? (TraceMessageDocument.Missing, $"replica {first.To} does not report it")
             : sent is null ? (null, $"replica {first.From} does not report it")
             : ((string?)null, first.Note);

@@ -25,6 +25,7 @@ internal sealed record SiloServices(
     OutboxWorker Outbox,
     CallQuarantine Quarantine,
     IOptions<PbftOptions> Options,
+    TimeProvider Time,
     SiloEnvironment? Member = null,
     BackupSource? Backups = null,
     ReplicaLinks? Links = null

@@ -75,7 +75,9 @@ internal static class TracesApi
         var known = history.Find(id, isForOperator: true);
         var remote = await silo.OtherSilos.FindAsync(known?.Id ?? id, cancelled);
         if (known is not null || remote.Length > 0)
-            return TypedResults.Ok(TraceMerge.Join([.. remote.Prepend(known).OfType<TraceDocument>()]));
+            return TypedResults.Ok(
+                TraceMerge.Join([.. remote.Prepend(known).OfType<TraceDocument>()], silo.Time.GetUtcNow())
+            );
         var detail =
             id == TraceDocument.Last
                 ? "There is no trace of a request yet. Put a key first."

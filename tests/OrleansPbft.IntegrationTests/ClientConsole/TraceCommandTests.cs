@@ -21,6 +21,7 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
 
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         Assert.StartsWith($"n {id[1..]} in view 0: 1 request of ", run.Output, StringComparison.Ordinal);
+        Assert.Contains(": KeyValueStore.Put\n", run.Output, StringComparison.Ordinal);
         Assert.Matches(@"\n +client +0 primary +1 +2 +3\n", run.Output);
         Assert.Matches(@"\n +0\.000  \|-*request-*>\|", run.Output);
         Assert.Matches(@"-pre-prepare->\|", run.Output);
@@ -222,7 +223,7 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
             }
         );
 
-        var joined = TraceMerge.Join([first, second]);
+        var joined = TraceMerge.Join([first, second], DateTimeOffset.MaxValue);
 
         Assert.Equal([0, 1], joined.Hosted);
         var arrow = Assert.Single(joined.Messages, static message => message is { From: 0, To: 1 });
@@ -262,8 +263,12 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         };
         var silent = Told(1, 0) with { Digest = "bbbbbbbb" };
 
-        var joined = TraceMerge.Join([sent, silent]);
+        var due = sent.Start.AddMicroseconds(10 + TraceMessageDocument.GraceUs);
 
+        var early = TraceMerge.Join([sent, silent], new(due, TimeSpan.Zero));
+        var joined = TraceMerge.Join([sent, silent], new(due.AddMicroseconds(1), TimeSpan.Zero));
+
+        Assert.Null(Assert.Single(early.Messages).Mark); // it may still be on its way
         Assert.Equal(
             (TraceMessageDocument.Missing, "replica 1 does not report it"),
             Assert.Single(joined.Messages) is var arrow ? (arrow.Mark, arrow.Note) : default
