@@ -34,7 +34,7 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
             silo.Address,
             new()
             {
-                ViewportSize = new() { Width = 800, Height = 704 },
+                ViewportSize = new() { Width = 800, Height = 768 },
                 ReducedMotion = ReducedMotion.Reduce,
             },
             before: "const clock = performance.now.bind(performance); window.heldMs = 0; performance.now = () => clock() - window.heldMs;"

@@ -25,6 +25,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
     public async Task CheckAsync()
     {
         await Expect(dashboard.Diagram).ToBeInViewportAsync();
+        await Expect(Page.Locator("#trace-list")).ToContainTextAsync("Auction.Open"); // a call that its user has signed
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-protocol");
         await dashboard.Tab("Grains").ClickAsync();
         await OpenAsync("Token/coin");

@@ -38,6 +38,8 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         // The NEW-VIEW goes from the new primary to all three backups, because the silent replica still receives
         // messages.
         await Expect(page.Arrows("new-view")).ToHaveCountAsync(3);
+        await Expect(page.Columns).ToHaveTextAsync(["suspect", "view-change", "new-view"]);
+        await page.KeepsArrowsInColumnsAsync();
         Assert.True(await page.Arrows("suspect").CountAsync() >= 2, "f + 1 suspicions end a view");
 
         await page.HealAsync(primary);
@@ -63,6 +65,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
             .ToBeVisibleAsync();
         await Expect(page.Diagram.Locator($".message[data-mark=lying]:not([data-from='{byzantine}'])"))
             .ToHaveCountAsync(0);
+        await Expect(page.Diagram.Locator(".mark.lying").First).ToHaveTextAsync("!");
         await Expect(page.Page.Locator("#legend [data-mark=lying]")).ToContainTextAsync("contradicts");
         await Expect(page.Answer).Not.ToContainTextAsync($"{byzantine} and ");
         await page.HealAsync(byzantine);
@@ -100,7 +103,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
 
         string[] places =
         [
-            "#service",
+            "#trace-list",
             "#replica-rows",
             "#replica-1-detail",
             "#event-list",
@@ -142,7 +145,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         Assert.NotEqual(
             "none",
             await missing
-                .First.Locator("path")
+                .First.Locator(".arrow")
                 .EvaluateAsync<string>("arrow => getComputedStyle(arrow).strokeDasharray")
         );
         await page.HealAsync(silent);

@@ -46,6 +46,10 @@ public sealed class GrainTests(BrowserFixture browser)
         await Expect(page.Locator("#call-problems")).ToContainTextAsync("was outvoted on Clerk/clerk.CloseDay");
         await notAgreed.GetByRole(AriaRole.Link).ClickAsync();
         await Expect(page.Locator("#trace-title")).ToContainTextAsync("Branch.Open; a call failed without effect");
+        await Expect(page.Locator("#trace-list [aria-selected=true]")).ToContainTextAsync("Branch.Open");
+        await Expect(dashboard.Columns)
+            .ToHaveTextAsync(["request", "endorse", "pre-prepare", "prepare", "commit", "reply"]);
+        await dashboard.KeepsArrowsInColumnsAsync();
         await Expect(dashboard.Arrows("draft")).ToHaveCountAsync(3);
         await Expect(dashboard.Diagram.Locator(".message[data-mark=differing]").Nth(1)).ToBeAttachedAsync();
         await DashboardPage.SaveAsync(page, "not-agreed.png");

@@ -1,8 +1,9 @@
+using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
 
-/// <summary>The dashboard's panel for members, in a real browser.</summary>
+/// <summary>The dashboard of one member of a federation, in a real browser.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
 public sealed class MemberTests(BrowserFixture browser)
@@ -26,5 +27,42 @@ public sealed class MemberTests(BrowserFixture browser)
         await dashboard.PutAsync("greeting", "hello");
         await dashboard.ShowsTraceAsync(await dashboard.AnsweredSequenceAsync());
         await DashboardPage.SaveAsync(page, "members.png");
+    }
+
+    [Fact]
+    public async Task A_healthy_request_has_no_marks_and_what_the_member_did_not_see_is_faint()
+    {
+        await using var federation = await Federation.CreateAsync(settings: SiloProcess.Patient);
+        await federation.StartAllAsync();
+        using var api = await federation.ApiOfAsync(1);
+        await using var page = await browser.OpenAsync(api.BaseAddress!);
+
+        await page.PutUntilAllTakePartAsync(4, "greeting", "hello");
+
+        await Expect(page.Page.GetByRole(AriaRole.Banner)).ToContainTextAsync("replica-1");
+        await Expect(page.Page.GetByRole(AriaRole.Banner)).Not.ToContainTextAsync("Configuration");
+        await Expect(page.Diagram.Locator(".mark")).ToHaveCountAsync(0);
+        await Expect(page.Diagram).Not.ToContainTextAsync("?");
+        await page.KeepsArrowsInColumnsAsync();
+        // Only the arrows that arrive at this member, and its reply, have a solid head. The client may ask any replica.
+        var solid = await page
+            .Diagram.Locator(".message:not([data-phase=request]) .head")
+            .EvaluateAllAsync<string[]>(
+                """
+                heads => heads.filter((head) => getComputedStyle(head.parentElement).opacity === '1')
+                  .map((head) => head.closest('.message').dataset).map(({ kind, from, to }) => `${kind} ${from}>${to}`)
+                """
+            );
+        Assert.Equal(
+            ["commit 0>1", "commit 2>1", "commit 3>1", "pre-prepare 0>1", "prepare 2>1", "prepare 3>1", "reply 1>-1"],
+            solid.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)
+        );
+        await Expect(page.Page.Locator("#legend")).ToContainTextAsync("faint: expected, but not seen");
+
+        // Nothing is expected of a member that is down.
+        await federation.KillAsync(3);
+        await page.PutAsync("greeting", "again");
+        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
+        await Expect(page.Diagram.Locator(".message[data-from='3']")).ToHaveCountAsync(0);
     }
 }

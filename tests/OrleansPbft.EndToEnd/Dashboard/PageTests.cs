@@ -68,7 +68,8 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
             "diagram",
             "step-on",
             "zoom-in",
-            "even",
+            "by-phase",
+            "trace-kind",
             "export",
             "kv-key",
             "replica 3",
@@ -98,6 +99,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [Theory]
     [InlineData(360, 740, false)]
     [InlineData(768, 1024, false)]
+    [InlineData(1440, 900, false)]
     [InlineData(1280, 720, true)] // a projector
     public async Task The_page_fits_into_narrow_windows(int width, int height, bool large)
     {
@@ -110,11 +112,30 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
         );
         if (large)
             await page.Page.GetByRole(AriaRole.Button, new() { Name = "Large" }).ClickAsync();
-        await page.PutAsync("narrow", "window");
+        for (var i = 0; i < 6; i++) // more than the list shows at once
+            await page.PutAsync("narrow", $"window {i}");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
 
         Assert.Equal(0, await page.OverflowAsync());
-        await Expect(page.Diagram).ToBeVisibleAsync();
+        Assert.Empty(await page.CutOffTracesAsync());
+        await page.KeepsArrowsInColumnsAsync();
+    }
+
+    [Fact]
+    public async Task A_time_has_one_form_in_any_locale_and_a_date_unless_it_is_of_today()
+    {
+        await using var page = await browser.OpenAsync(
+            Silo.Address,
+            new() { Locale = "en-US", TimezoneId = "Asia/Tokyo" }
+        );
+        await page.Page.Clock.SetFixedTimeAsync("2027-01-04T16:00:00Z");
+
+        var times = await page.Page.EvaluateAsync<string[]>(
+            "async (moments) => moments.map((await import('./format.js')).time)",
+            (string[])["2027-01-04T15:05:13.277274+00:00", "2027-01-04T14:05:13Z", "no time"]
+        );
+
+        Assert.Equal(["00:05:13", "2027-01-04 23:05:13", "–"], times);
     }
 
     [Fact]

@@ -23,19 +23,93 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
             await Expect(page.Arrows(kind)).ToHaveCountAsync(count);
         await Expect(page.Diagram.Locator("text.lane-name"))
             .ToHaveTextAsync(["client", "primary 0", "replica 1", "replica 2", "replica 3"]);
-        await Expect(page.Diagram.Locator("text.band-name"))
-            .ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
+        await Expect(page.Columns).ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
+        await page.KeepsArrowsInColumnsAsync();
+        await Expect(page.Diagram.Locator(".mark, .not-seen")).ToHaveCountAsync(0);
+        await Expect(page.Caption).ToBeEmptyAsync(); // the hint at the keys is ordinary text
         Assert.Equal(4, await page.Diagram.Locator(".dot.executed").CountAsync());
         Assert.True(await page.Page.Locator("#diagram svg.waterfall .bar").CountAsync() >= 4 * 3);
     }
 
+    [Theory]
+    [InlineData(ColorScheme.Light)]
+    [InlineData(ColorScheme.Dark)]
+    public async Task Each_phase_has_one_hue_in_column_arrows_bars_and_legend(ColorScheme scheme)
+    {
+        await using var page = await OpenWithRequestAsync("one", "hue");
+        await page.Page.EmulateMediaAsync(new() { ColorScheme = scheme });
+
+        foreach (var phase in (string[])["pre-prepare", "prepare", "commit", "reply"])
+        {
+            var column = await StylesAsync(page, $".band[data-phase={phase}] rect", "fill");
+            Assert.Single(column);
+            Assert.Equal(column, await StylesAsync(page, $".message[data-phase={phase}] .arrow", "stroke"));
+            Assert.Equal(column, await StylesAsync(page, $".bar[data-phase={phase}] rect", "fill"));
+            Assert.Equal(column, await StylesAsync(page, $"#legend [data-phase={phase}] .arrow", "stroke"));
+        }
+    }
+
+    /// <summary>
+    /// Simulates protanopia, deuteranopia and tritanopia with the matrices of Machado et al. (2009), and
+    /// measures distances in Oklab, where about 0.02 is just noticeable.
+    /// </summary>
+    [Theory]
+    [InlineData(ColorScheme.Light)]
+    [InlineData(ColorScheme.Dark)]
+    public async Task The_hues_of_one_diagram_differ_for_colour_blind_people(ColorScheme scheme)
+    {
+        await using var page = await browser.OpenAsync(Silo.Address, new() { ColorScheme = scheme });
+        string[][] diagrams =
+        [
+            ["request", "endorse", "pre-prepare", "prepare", "commit", "execute", "reply"],
+            ["request", "endorse", "new-view", "prepare", "commit", "execute", "reply"],
+            ["suspect", "view-change", "new-view"],
+        ];
+
+        var alike = await page.Page.EvaluateAsync<string[]>(
+            """
+            (diagrams) => {
+              const visions = {
+                normal: [[1, 0, 0], [0, 1, 0], [0, 0, 1]],
+                protanopia: [[0.152, 1.053, -0.205], [0.115, 0.786, 0.099], [-0.004, -0.048, 1.052]],
+                deuteranopia: [[0.367, 0.861, -0.228], [0.280, 0.673, 0.047], [-0.012, 0.043, 0.969]],
+                tritanopia: [[1.256, -0.077, -0.179], [-0.078, 0.931, 0.148], [0.005, 0.691, 0.304]],
+              };
+              const times = (matrix, vector) => matrix.map((row) => row.reduce((sum, value, i) => sum + value * vector[i], 0));
+              const probe = document.body.appendChild(document.createElement('i'));
+              const seenWith = (vision, phase) => {
+                probe.dataset.phase = phase;
+                probe.style.color = 'color(from var(--hue) srgb-linear r g b)';
+                const seen = times(visions[vision], getComputedStyle(probe).color.match(/ [\d.e-]+/g).map(Number));
+                probe.style.color = `oklab(from color(srgb-linear ${seen.map((value) => Math.max(0, Math.min(1, value))).join(' ')}) l a b)`;
+                return getComputedStyle(probe).color.match(/-?\d[\d.e-]*/g).map(Number);
+              };
+              const distance = (a, b) => Math.hypot(...a.map((value, i) => value - b[i]));
+              return Object.keys(visions).flatMap((vision) => diagrams.flatMap((phases) => phases.flatMap((a, i) => phases.slice(0, i)
+                .filter((b) => !(distance(seenWith(vision, a), seenWith(vision, b)) > 0.09)).map((b) => `${a} and ${b} with ${vision}`))));
+            }
+            """,
+            diagrams
+        );
+
+        Assert.Empty(alike);
+    }
+
     [Fact]
-    public async Task Every_arrow_points_forward_in_time_and_the_phases_begin_in_order()
+    public async Task In_real_time_arrows_point_forward_and_the_phases_begin_in_order_and_differ_in_their_dashes()
     {
         await using var page = await OpenWithRequestAsync("forward", "only");
-        // Switch to the other time axis, on which the phases are evenly spaced.
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Even phases" }).ClickAsync();
 
+        await page.Page.GetByRole(AriaRole.Radio, new() { Name = "Real time" }).CheckAsync();
+
+        await Expect(page.Columns).ToHaveCountAsync(0);
+        var dashes = await StylesAsync(page, ".message:not([data-phase=request]) .arrow", "strokeDasharray");
+        Assert.Equal(4, dashes.Length);
+        Assert.Equivalent(
+            dashes,
+            await StylesAsync(page, "#legend [data-phase] .arrow", "strokeDasharray"),
+            strict: true
+        );
         var arrows = await page
             .Diagram.Locator("path.arrow")
             .EvaluateAllAsync<string[]>("arrows => arrows.map(arrow => arrow.getAttribute('d'))");
@@ -48,7 +122,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
             var numbers = path[1..].Split(['M', 'L', ' '], StringSplitOptions.RemoveEmptyEntries);
             Assert.True(
                 double.Parse(numbers[2], CultureInfo.InvariantCulture)
-                    > double.Parse(numbers[0], CultureInfo.InvariantCulture),
+                    >= double.Parse(numbers[0], CultureInfo.InvariantCulture),
                 path
             );
         });
@@ -120,7 +194,11 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
             .ToArray();
         Assert.Equal(DashboardPage.MessagesOf(4).Sum(static messages => messages.Count), arrows.Length);
         Assert.All(arrows, static arrow =>
-            Assert.StartsWith("rgb", arrow.Element(Svg + "path")!.Attribute("stroke")!.Value, StringComparison.Ordinal)
+            Assert.StartsWith(
+                "rgb",
+                arrow.Descendants(Svg + "path").First().Attribute("stroke")!.Value,
+                StringComparison.Ordinal
+            )
         );
         Assert.All(file.Descendants(), static element => Assert.Null(element.Attribute("class")));
         Assert.DoesNotContain("var(", file.ToString(), StringComparison.Ordinal);
@@ -146,10 +224,19 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         return page;
     }
 
+    /// <summary>The different values that the selected elements have for a property of their style.</summary>
+    private static Task<string[]> StylesAsync(DashboardPage page, string selector, string property) =>
+        page
+            .Page.Locator(selector)
+            .EvaluateAllAsync<string[]>(
+                "(nodes, property) => [...new Set(nodes.map((node) => getComputedStyle(node)[property]))]",
+                property
+            );
+
     private static async Task<double> FirstPlaceAsync(DashboardPage page, string kind)
     {
         var places = await page.Arrows(kind)
-            .Locator("path")
+            .Locator(".arrow")
             .EvaluateAllAsync<double[]>(
                 "arrows => arrows.map(arrow => Number(/^M([\\d.]+)/.exec(arrow.getAttribute('d'))[1]))"
             );

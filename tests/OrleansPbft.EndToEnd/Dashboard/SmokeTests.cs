@@ -17,12 +17,13 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await page.PutAsync("first", "sight");
 
         await Expect(page.Page).ToHaveTitleAsync("OrleansPbft");
-        await Expect(page.Page.Locator("#service")).ToHaveTextAsync("KeyValueStore");
+        await Expect(page.Page.Locator("#silo-name")).ToHaveTextAsync("Local cluster");
+        await Expect(page.Page.Locator("#trace-list [aria-selected=true]")).ToContainTextAsync("KeyValueStore.Put");
         await Expect(page.Page.Locator("#replica-rows tr:visible")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
         await Expect(page.Page.Locator("#pips li[data-works=true]")).ToHaveCountAsync(4);
         await Expect(page.Page.Locator("#state-note")).ToContainTextAsync(" of 8.0 GiB.");
-        await Expect(page.Diagram).ToBeVisibleAsync();
+        await page.KeepsArrowsInColumnsAsync();
         await Expect(page.Page.Locator("#ledger")).ToBeHiddenAsync(); // this cluster has no ledger
         await Expect(page.Tab("Grains")).ToBeHiddenAsync();
         Assert.DoesNotContain(page.Requests, static url => url.Contains("/v1/history", StringComparison.Ordinal));

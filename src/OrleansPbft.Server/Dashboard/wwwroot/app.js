@@ -8,7 +8,6 @@ import { ask } from './dialog.js';
 import { byId, setAttribute, setText, show } from './dom.js';
 import { EventLog } from './events.js';
 import { Explorer } from './explorer.js';
-import { list } from './format.js';
 import { HealthView } from './health.js';
 import { LedgerPanel } from './ledger.js';
 import { follow } from './live.js';
@@ -69,7 +68,6 @@ function showStatus(status) {
     boot = status.bootId;
   }
 
-  setText(byId('service'), list(status.service.split(',')));
   setText(byId('cluster-id'), status.clusterId.slice(0, 8));
   setAttribute(byId('cluster-id'), 'title', status.clusterId);
   cluster.update(status);
@@ -78,7 +76,7 @@ function showStatus(status) {
   health.update(status);
   ledger.update(status);
   store.update(status.service);
-  members.update(status.service);
+  members.update(status);
   if (status.service.split(',').includes('Grains')) ignoreSilence(() => showGrains(status));
 }
 

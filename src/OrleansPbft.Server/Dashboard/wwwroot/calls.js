@@ -2,7 +2,7 @@
 
 import { read } from './api.js';
 import { byId, el, replace, setText, tableOf } from './dom.js';
-import { count, list, shortDigest, timeOfDay } from './format.js';
+import { count, list, shortDigest, time } from './format.js';
 import { Pages } from './pages.js';
 import { linkToGrain, linkToTrace } from './routes.js';
 import { showText } from './values.js';
@@ -49,7 +49,7 @@ export class CallsView {
     replace(byId('call-problems'),
       ...quarantines.map((text) => el('li', {}, showText(text))),
       ...problems.map(({ at, text, sequence, replica, cause }) => el('li', {},
-        showText(`${timeOfDay(at).slice(0, 8)} ${text} `),
+        showText(`${time(at)} ${text} `),
         sequence > 0 ? linkToTrace(sequence) : null,
         cause ? el('div', { class: 'mono' }, `Replica ${replica} says: ${cause}`) : null)));
   }
@@ -59,14 +59,14 @@ function describeQuarantines(replicas) {
   const reports = replicas.flatMap(({ id, health }) => (health?.quarantines ?? []).filter(Boolean).map(({ calls, hasHung, isOnlyForReads, until }) => ({
     id,
     text: `${isOnlyForReads ? 'unordered reads of ' : ''}${calls ?? 'some calls'}, because ${hasHung ? 'a call has hung' : 'the process ended during a call'}. ${
-      until ? `It ends at ${new Date(until).toLocaleString()}.` : 'That call still hangs.'}`,
+      until ? `It ends at ${time(until)}.` : 'That call still hangs.'}`,
   })));
   return [...Map.groupBy(reports, ({ text }) => text)].map(([text, same]) => `In quarantine at replica ${list(same.map(({ id }) => id))}: ${text}`);
 }
 
 function showCalls(operations) {
   return operations.length === 0 ? null : tableOf(['time', 'trace', 'caller', 'call', 'steps', 'outcome'], operations.flatMap((operation) => operation.calls.map((call, i) => [
-    ...(i === 0 ? [timeOfDay(operation.time).slice(0, 8), linkToTrace(operation.sequence), showCaller(operation)] : ['', '', '']),
+    ...(i === 0 ? [time(operation.time), linkToTrace(operation.sequence), showCaller(operation)] : ['', '', '']),
     el('span', { class: 'call mono' }, call.depth === 0 ? '' : `${'\u00a0\u00a0'.repeat(call.depth - 1)}└\u00a0`, linkToGrain(call.grain, call.key), showText(`.${call.method}`)),
     count(call.steps),
     typeof call.error === 'string' ? el('span', { class: 'failure' }, showText(call.error)) : 'done',

@@ -1,7 +1,7 @@
 // Shows throughput and latency of the last two minutes, and how long each replica is in each phase.
 
 import { byId, el, letterScale, replace, setAttribute, setText, svg } from './dom.js';
-import { count, duration, rate, timeOfDay } from './format.js';
+import { count, duration, rate, time } from './format.js';
 import { phaseNames } from './kinds.js';
 
 const height = 150;
@@ -85,7 +85,7 @@ class Chart {
   #read(index) {
     this.#at = index;
     const point = index === null ? null : this.#history[index];
-    setText(this.readout, point ? `${timeOfDay(point.at).slice(0, 8)}: ${this.#describe(point)}` : '');
+    setText(this.readout, point ? `${time(point.at)}: ${this.#describe(point)}` : '');
     this.#draw();
   }
 
@@ -112,8 +112,8 @@ class Chart {
     }
 
     if (points.length > 1) {
-      parts.push(svg('text', { class: 'axis', x: margin.left, y: height - 4 }, timeOfDay(points[0].at).slice(0, 8)));
-      parts.push(svg('text', { class: 'axis', x: width - margin.right, y: height - 4, 'text-anchor': 'end' }, timeOfDay(points.at(-1).at).slice(0, 8)));
+      parts.push(svg('text', { class: 'axis', x: margin.left, y: height - 4 }, time(points[0].at)));
+      parts.push(svg('text', { class: 'axis', x: width - margin.right, y: height - 4, 'text-anchor': 'end' }, time(points.at(-1).at)));
       for (const line of this.lines) {
         const path = points.map((point, index) => `${index === 0 ? 'M' : 'L'}${x(index).toFixed(1)} ${y(line.of(point) || 0).toFixed(1)}`).join('');
         if (line.area) parts.push(svg('path', { class: 'area', d: `${path}L${x(points.length - 1).toFixed(1)} ${y(0)}L${margin.left} ${y(0)}Z` }));
@@ -162,7 +162,7 @@ function showPhases(phases) {
     const title = `half of ${count(phase.count)} within ${duration(phase.p50Us)}, 99 of 100 within ${duration(phase.p99Us)}${isSlow ? `; more than twice as long as the median replica` : ''}`;
     return el('td', { class: 'number', 'data-slow': isSlow || null, title }, `${isSlow ? '▲ ' : ''}${duration(phase.p99Us)}`);
   })));
-  replace(byId('phase-head'), el('tr', {}, el('th', { scope: 'col' }, 'replica'), ...names.map((name) => el('th', { scope: 'col', class: 'number' }, name))));
+  replace(byId('phase-head'), el('tr', {}, el('th', { scope: 'col' }, 'replica'), ...names.map((name) => el('th', { scope: 'col', class: 'number', 'data-phase': name }, name))));
   replace(byId('phase-rows'), ...rows);
   setText(byId('phase-note'), replicas.length === 0
     ? 'No request was ordered in the last ten seconds.'

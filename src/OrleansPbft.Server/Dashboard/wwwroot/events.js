@@ -1,7 +1,7 @@
 // Lists the events of the replicas, newest first.
 
 import { byId, el, replace, setAttribute, show } from './dom.js';
-import { timeOfDay } from './format.js';
+import { time } from './format.js';
 
 const kept = 300;
 const signs = { info: '·', warning: '▲', fault: '✕' };
@@ -59,7 +59,7 @@ export class EventLog {
 
 function draw(event) {
   return el('li', { 'data-id': event.id, 'data-severity': event.severity, 'data-kind': event.kind },
-    el('span', { class: 'when' }, timeOfDay(event.at)),
+    el('span', { class: 'when', title: event.at }, time(event.at)),
     el('span', { class: 'sign', 'aria-hidden': 'true' }, signs[event.severity] ?? '·'),
     el('span', { class: 'what' }, event.severity === 'info' ? null : el('span', { class: 'unseen' }, `${event.severity}: `), event.text));
 }

@@ -41,12 +41,14 @@ export function bytes(value) {
   return `${unit === 0 ? value : value.toFixed(1)} ${units[unit]}`;
 }
 
-/** Formats a time of day in the browser's time zone, with milliseconds. */
-export function timeOfDay(iso) {
-  const date = new Date(iso);
-  if (Number.isNaN(date.getTime())) return '–';
-  const digits = (value, length) => String(value).padStart(length, '0');
-  return `${digits(date.getHours(), 2)}:${digits(date.getMinutes(), 2)}:${digits(date.getSeconds(), 2)}.${digits(date.getMilliseconds(), 3)}`;
+/**
+ * Formats a point in time, in the browser's time zone: 17:05:13 for today, and 2027-01-04 17:05:13 for another day. All
+ * pages use this form.
+ */
+export function time(moment) {
+  const local = (date) => new Date(date - date.getTimezoneOffset() * 60_000).toJSON();
+  const [day, clock] = local(new Date(moment))?.split(/[T.]/) ?? [];
+  return !clock ? '–' : local(new Date()).startsWith(day) ? clock : `${day} ${clock}`;
 }
 
 /** Joins items in words: 0, 1 and 2. */

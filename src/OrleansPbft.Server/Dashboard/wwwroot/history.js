@@ -2,7 +2,7 @@
 
 import { ApiError, grainPath, read, readText } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { list, shortDigest } from './format.js';
+import { list, shortDigest, time } from './format.js';
 import { Pages } from './pages.js';
 import { callReceiptNote, offerOnClick, receiptButton } from './receipt.js';
 import { linkToGrain } from './routes.js';
@@ -65,7 +65,7 @@ export class HistoryPanel {
       el('p', { class: 'entry-head' },
         el('span', { class: 'entry-number' }, String(entry.number)),
         el('strong', {}, [entry.method, ...(entry.reentrantMethods ?? [])].join(', ')),
-        el('time', { class: 'faint', datetime: entry.time, title: entry.time }, new Date(entry.time).toLocaleString()),
+        el('time', { class: 'faint', datetime: entry.time, title: entry.time }, time(entry.time)),
         hasLedger ? receiptButton(entry.number, byId('history-problem'), () => this.#prove(page, entry)) : null),
       showOrigin(entry),
       ...notes.map(note),

@@ -2,7 +2,7 @@
 
 import { ApiError, read, readText } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { bytes, count } from './format.js';
+import { bytes, count, time } from './format.js';
 import { callReceiptNote, receiptButton } from './receipt.js';
 
 const shownChars = 300; // a call can have hundreds of kilobytes; its receipt has the full text
@@ -88,7 +88,7 @@ function row(entry) {
     el('td', { class: isErased ? 'call faint' : 'call mono' }, isErased ? 'erased' : shorten(entry.call)),
     el('td', { class: 'result mono' }, shorten(entry.result ?? '')),
     el('td', { class: 'mono', title: entry.client }, entry.client.slice(0, 8)),
-    el('td', { class: 'faint', title: entry.time }, new Date(entry.time).toLocaleString()));
+    el('td', { class: 'faint', title: entry.time }, time(entry.time)));
 }
 
 function shorten(text) {

@@ -1,8 +1,9 @@
-// The panel for the cluster's members, the open proposals, and the most recent epochs.
+// The panel for the cluster's members, the open proposals, and the most recent epochs. It also names this
+// silo's member in the page's header.
 
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { list } from './format.js';
+import { list, plural, time } from './format.js';
 
 const refreshMs = 2000;
 const keyDigits = 8;
@@ -12,8 +13,10 @@ export class MembersPanel {
   #shown = null; // the last document, as text
 
   /** Shows the panel if the cluster has members. A cluster whose replicas all run in one process has none. */
-  update(services) {
-    if (this.#isStarted || !services.split(',').includes('Configuration')) return;
+  update({ service, n }) {
+    const isLocal = !service.split(',').includes('Configuration');
+    if (isLocal) nameSilo('Local cluster', plural(n, 'replica'));
+    if (this.#isStarted || isLocal) return;
     this.#isStarted = true;
     show(byId('members'), true);
     setInterval(() => this.#refresh(), refreshMs);
@@ -34,16 +37,23 @@ export class MembersPanel {
     const text = JSON.stringify(cluster);
     if (text === this.#shown) return; // redrawing would lose what the user has selected
     this.#shown = text;
+    const own = cluster.members.find((member) => member.name === cluster.self);
+    nameSilo(cluster.self, own ? `replica ${own.replica}` : 'no member');
     setText(byId('member-facts'), `Epoch ${cluster.epoch}. ${cluster.quorum} of ${cluster.members.length} administrators must approve a change.`);
     setText(byId('member-note'), cluster.inactive ?? '');
     replace(byId('member-rows'), ...cluster.members.map((member) => row(member, cluster.self)));
     replace(byId('proposal-list'), ...cluster.proposals.map((proposal) =>
       entry(proposal.id, `approved by ${list(proposal.approvals)}; it needs ${proposal.needs}`, proposal.changes)));
     replace(byId('epoch-list'), ...cluster.history.map((epoch) =>
-      entry(`Epoch ${epoch.epoch}`, `from n${epoch.sequence}, ${new Date(epoch.time).toLocaleString()}, signed by ${list(epoch.signers)}`, epoch.changes)));
+      entry(`Epoch ${epoch.epoch}`, `from n${epoch.sequence}, ${time(epoch.time)}, signed by ${list(epoch.signers)}`, epoch.changes)));
     show(byId('proposal-none'), cluster.proposals.length === 0);
     show(byId('epoch-none'), cluster.history.length === 0);
   }
+}
+
+function nameSilo(name, role) {
+  setText(byId('silo-name'), name);
+  setText(byId('silo-role'), role);
 }
 
 function row(member, self) {

@@ -2,7 +2,7 @@
 
 import { ApiError, change, grainPath, read } from './api.js';
 import { byId, el, replace } from './dom.js';
-import { list } from './format.js';
+import { list, time } from './format.js';
 import { Pages } from './pages.js';
 import { linkToTrace } from './routes.js';
 import { showText, showValue } from './values.js';
@@ -82,7 +82,7 @@ export class MethodsPanel {
         const done = await change('POST', path, `{${args.join(',')}}`, this.user);
         if (!method.isReadOnly) this.#clearAnswers();
         replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ' · ',
-          method.isReadOnly ? el('span', { class: 'faint' }, `at ${new Date().toLocaleTimeString()}`) : linkToTrace(done.sequence, 'see its messages'));
+          method.isReadOnly ? el('span', { class: 'faint' }, `at ${time(Date.now())}`) : linkToTrace(done.sequence, 'see its messages'));
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         replace(answer, el('span', { class: 'failure' }, showText(error.message)));

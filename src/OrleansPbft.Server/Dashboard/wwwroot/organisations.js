@@ -2,7 +2,7 @@
 
 import { grainPath, read } from './api.js';
 import { byId, el, tableOf } from './dom.js';
-import { shortDigest } from './format.js';
+import { shortDigest, time } from './format.js';
 import { Pages } from './pages.js';
 import { showBadges, showText } from './values.js';
 
@@ -66,9 +66,9 @@ function showChanges(domain) {
   return details;
 }
 
-function cellsOfChange({ time, changes = [] }) {
+function cellsOfChange({ time: at, changes = [] }) {
   const { name = '', client, roles, users } = Object.fromEntries(changes.map((change) => [change.name, change.value]));
-  return [new Date(time).toLocaleString(), showText(name), showId(client), roles ? showRights({ roles, users }) : 'removed'];
+  return [time(at), showText(name), showId(client), roles ? showRights({ roles, users }) : 'removed'];
 }
 
 function showId(id) {

@@ -2,7 +2,7 @@
 
 import { ignoreSilence, read } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { bytes, count, duration } from './format.js';
+import { bytes, count, duration, time } from './format.js';
 
 const counters = ['calls', 'seconds', 'steps', 'bytesWritten'];
 const orders = {
@@ -48,7 +48,7 @@ export class ProfileTable {
       .filter((row) => row.calls > 0)
       .sort((first, second) => rank(second) - rank(first));
     const allSeconds = rows.reduce((sum, row) => sum + row.seconds, 0);
-    setText(byId('profile-since'), new Date(this.#baseline?.clickedAt ?? this.#profile.since).toLocaleString());
+    setText(byId('profile-since'), time(this.#baseline?.clickedAt ?? this.#profile.since));
     replace(byId('profile-rows'), ...rows.map((row) => rowOf(row, allSeconds)));
     show(byId('profile-none'), rows.length === 0);
   }

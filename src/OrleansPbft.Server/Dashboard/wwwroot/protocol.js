@@ -4,10 +4,10 @@
 
 import { byId, el, letterScale, replace, save, setAttribute, setText, show } from './dom.js';
 import { toSvgFile } from './export-svg.js';
-import { duration, list, plural } from './format.js';
-import { marks, messageKinds, nameOf, shout } from './kinds.js';
+import { duration, list, plural, visible } from './format.js';
+import { messageKinds, nameOf, shout } from './kinds.js';
 import { layOut } from './sequence-layout.js';
-import { describe, drawSequence, drawWaterfall, highlight, phasesOf, showStep } from './sequence.js';
+import { describe, drawLegend, drawSequence, drawWaterfall, highlight, showStep } from './sequence.js';
 
 const maxZoom = 64;
 const playMs = 900;
@@ -38,11 +38,14 @@ export class ProtocolPanel {
     byId('zoom-in').addEventListener('click', () => this.#setZoom(this.#zoom * 2));
     byId('zoom-out').addEventListener('click', () => this.#setZoom(this.#zoom / 2));
     byId('zoom-fit').addEventListener('click', () => this.#setZoom(1));
-    byId('even').addEventListener('click', () => this.#setEven(!this.#isEven));
+    byId('axis').addEventListener('change', () => {
+      localStorage.setItem('pbft.realTime', byId('real-time').checked);
+      this.#draw();
+    });
     byId('highlight').addEventListener('change', (event) => this.#highlight(event.target.value === '' ? null : event.target.value));
     byId('export').addEventListener('click', () => this.#export());
     byId('message-table').addEventListener('toggle', () => this.#fillTable());
-    this.#setEven(localStorage.getItem('pbft.even') !== 'false');
+    byId('real-time').checked = localStorage.getItem('pbft.realTime') === 'true';
     new ResizeObserver(() => {
       if (this.scroller.clientWidth !== this.#width) this.#draw();
     }).observe(this.scroller);
@@ -52,9 +55,9 @@ export class ProtocolPanel {
    * Takes a new cluster status. Before the first trace, the diagram shows only the replicas, so that the user can
    * already click on them to inject faults.
    */
-  update({ n, f, quorum, primary }) {
+  update({ n, f, quorum, primary, replicas }) {
     this.#cluster = {
-      id: null, title: 'No trace yet', replicas: n, tolerated: f, quorum, primary, durationUs: 0, complete: true, messages: [], phases: [], events: [],
+      id: null, kind: 'request', title: 'No trace yet', replicas: n, hosted: replicas.map(({ id }) => id), tolerated: f, quorum, primary, durationUs: 0, complete: true, messages: [], phases: [], events: [],
     };
     if (!this.#trace?.id) this.show(null);
   }
@@ -71,11 +74,11 @@ export class ProtocolPanel {
     const lanes = trace.replicas !== this.#trace?.replicas;
     this.#trace = trace;
     if (lanes) this.#offerLanes();
-    setText(byId('trace-title'), trace.title);
+    setText(byId('trace-title'), visible(trace.title));
     setText(byId('trace-facts'), [
       trace.id ? `${duration(trace.durationUs)} in all` : null,
       `n = ${trace.replicas}, f = ${trace.tolerated}, quorum ${trace.quorum}`,
-      trace.digest ? `digest ${trace.digest}` : null,
+      trace.digest ? `digest\u00a0${trace.digest}` : null,
       trace.complete ? null : 'still under way',
       trace.traceId ? `OpenTelemetry trace ${trace.traceId}` : null,
     ].filter((part) => part !== null).join(' · '));
@@ -83,14 +86,10 @@ export class ProtocolPanel {
     this.#fillTable();
   }
 
-  get #isEven() {
-    return byId('even').getAttribute('aria-pressed') === 'true';
-  }
-
   #draw() {
     this.#width = this.scroller.clientWidth;
     if (this.#trace === null || this.#width === 0) return;
-    this.#layout = layOut(this.#trace, { width: this.#width, scale: letterScale(), zoom: this.#zoom, even: this.#isEven });
+    this.#layout = layOut(this.#trace, { width: this.#width, scale: letterScale(), zoom: this.#zoom, isRealTime: byId('real-time').checked });
     this.onLayout(this.#layout);
     this.#diagram = drawSequence(this.#trace, this.#layout);
     replace(this.scroller, this.#diagram, this.#trace.phases.length > 0 ? drawWaterfall(this.#trace, this.#layout) : null);
@@ -98,26 +97,11 @@ export class ProtocolPanel {
     this.#showStep();
     highlight(this.#diagram, this.#lane);
     this.#keepNamesInView();
-    this.#drawLegend();
+    replace(byId('legend'), ...drawLegend(this.#trace, this.#layout));
+    setAttribute(byId('protocol'), 'data-real-time', this.#layout.isRealTime ? '' : null);
     replace(byId('trace-events'), ...this.#trace.events.map((event) => el('li', {},
       el('span', { class: 'when' }, duration(event.atUs)), event.replica >= 0 ? ` replica ${event.replica} ` : ' ', event.text)));
     show(byId('trace-events'), this.#trace.events.length > 0);
-  }
-
-  #drawLegend() {
-    const present = new Set(this.#trace.messages.map((message) => message.mark).filter(Boolean));
-    const counts = Map.groupBy(this.#trace.messages, (message) => message.kind);
-    const entries = [...counts].map(([kind, all]) => el('li', { 'data-kind': kind }, el('b', {}, String(all.length)), ` ${kind}`));
-    const signs = Object.entries(marks).filter(([mark]) => present.has(mark)).map(([mark, { sign, legend }]) =>
-      el('li', { class: 'mark-legend', 'data-mark': mark }, el('b', {}, sign), ` ${mark}: ${legend}`));
-    const dots = this.#layout.dots.length === 0 ? [] : [
-      el('li', {}, el('span', { class: 'key prepared', 'aria-hidden': 'true' }), 'prepared'),
-      el('li', {}, el('span', { class: 'key committed', 'aria-hidden': 'true' }), 'committed'),
-      el('li', {}, el('span', { class: 'key executed', 'aria-hidden': 'true' }), 'executed'),
-    ];
-    const phases = phasesOf(this.#trace).map((phase) => el('li', {}, el('span', { class: 'key bar', 'data-phase': phase, 'aria-hidden': 'true' }), phase));
-    replace(byId('legend'), ...entries, ...dots, ...signs);
-    replace(byId('phase-legend'), ...phases);
   }
 
   #offerLanes() {
@@ -150,8 +134,8 @@ export class ProtocolPanel {
     const { steps } = this.#layout;
     setText(byId('step-number'), this.#step === null ? `${plural(steps.length, 'step')}` : `step ${this.#step + 1} of ${steps.length}`);
     if (this.#step === null) {
-      setText(byId('caption'), steps.length === 0 ? 'No message is known here.' : '→ and ← step through the messages. Home shows the first step, and End shows all.');
-      setText(byId('explanation'), '');
+      setText(byId('caption'), '');
+      setText(byId('explanation'), steps.length === 0 ? 'No message is known here.' : 'Step through the messages to have each explained. The keys ← and → do so too.');
       return;
     }
 
@@ -198,12 +182,6 @@ export class ProtocolPanel {
     byId('zoom-out').disabled = this.#zoom === 1;
   }
 
-  #setEven(even) {
-    setAttribute(byId('even'), 'aria-pressed', even);
-    localStorage.setItem('pbft.even', even);
-    this.#draw();
-  }
-
   #highlight(lane) {
     this.#lane = lane;
     if (this.#diagram) highlight(this.#diagram, lane);
@@ -235,8 +213,9 @@ function prefersStillness() {
   return matchMedia('(prefers-reduced-motion: reduce)').matches;
 }
 
-/** Describes a step in words. */
-function sayStep(messages) {
+/** Describes a step in words. Of a broadcast, it names only the messages that this silo saw. */
+function sayStep(all) {
+  const messages = all.length === 1 ? all : all.filter((message) => message.mark !== 'expected');
   const { kind, from } = messages[0];
   const who = nameOf(from);
   const come = messages.filter((message) => message.mark !== 'missing').sort((a, b) => a.to - b.to);

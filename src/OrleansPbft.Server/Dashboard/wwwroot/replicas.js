@@ -44,6 +44,7 @@ export class ReplicaNames {
     }
 
     setAttribute(byId('replica-names'), 'data-tight', layout.isTight ? '' : null);
+    setAttribute(byId('replica-names'), 'data-narrow', layout.isNarrow ? '' : null);
     this.#showFaults();
   }
 

@@ -1,49 +1,58 @@
-// Computes the positions in a message sequence diagram, which sequence.js draws. As in the paper of Castro and Liskov, there is a line for the client
-// and for each replica, and time goes to the right. Each message is an arrow from when it was sent to when it arrived.
+// Computes the positions in a message sequence diagram, which sequence.js draws. As in figure 1 of the paper of Castro
+// and Liskov, the client and each replica have a line (a lane), each phase has a column, and an arrow stays in the
+// column of its phase. In real time there are no columns, and an arrow goes from when it was sent to when it arrived.
 
-import { messageKinds } from './kinds.js';
+import { marks, messageKinds, phaseOf } from './kinds.js';
 
-const gutter = 88; // the width reserved for the names of the lanes (the participants' lines)
-const rightMargin = 28;
-const bandHeight = 30;
-const bottom = 30; // the height reserved for the time axis
-const minWidth = 330; // in a narrower window the diagram scrolls
-const maxLaneGap = 60;
+const headHeight = 34; // the height reserved for the names of the columns
+const minWidth = 300; // in a narrower window the diagram scrolls
+const narrowWidth = 520; // a narrower diagram gets small letters and symbols
 const minLaneGap = 19;
 const laneGapTight = 30; // lanes that are closer than this get short names and small symbols
-const diagramHeight = 370;
-const tickRoom = 110;
-const density = 0.72;
+const diagramHeight = 330;
+const tickRoom = 90;
 const kindOrder = Object.keys(messageKinds);
+
+/** These columns are drawn even if they are empty, so that the picture shows how far the protocol got. */
+const usualKinds = { request: ['request', 'pre-prepare', 'prepare', 'commit', 'reply'], viewChange: ['suspect', 'view-change', 'new-view'], checkpoint: ['checkpoint'] };
+
+/** The kinds of messages that a correct replica sends to all others. */
+const broadcasts = new Set(['suspect', 'view-change', 'new-view', 'pre-prepare', 'prepare', 'commit', 'checkpoint']);
 
 /** Lays out a trace.
  *  options.width is the width of the panel, and options.scale the size of a unit in it. options.zoom is how many times wider the diagram is.
- *  options.even makes all phases equally wide. Otherwise their width shows how long they took. */
-export function layOut(trace, options) {
-  const lanes = lanesOf(trace);
-  const laneGap = Math.max(minLaneGap, Math.min(maxLaneGap, diagramHeight / Math.max(1, lanes.length - 1)));
+ *  options.isRealTime puts the messages on the time axis, and not into columns. */
+export function layOut(trace, { width: panel, scale, zoom, isRealTime }) {
+  const ids = [...(trace.kind === 'request' ? [-1] : []), ...Array(trace.replicas).keys()];
+  const isNarrow = panel / scale < narrowWidth;
+  const laneGap = Math.max(minLaneGap, Math.min(isNarrow ? 46 : 56, diagramHeight / Math.max(1, ids.length - 1)));
   const isTight = laneGap < laneGapTight;
-  const laneY = new Map(lanes.map((lane, index) => [lane, bandHeight + 22 + index * laneGap]));
-  const height = bandHeight + 22 + (lanes.length - 1) * laneGap + 22 + bottom;
-  const width = Math.max(minWidth, options.width / options.scale) * options.zoom;
-  const messages = complete(trace);
-  const starts = startsOf(messages);
-  const time = timeScale(trace, messages, starts, options.even, gutter + 14, width - rightMargin);
-  const arrows = messages.map((message) => arrowOf(message, time.x, laneY));
+  const y = (lane) => headHeight + 24 + (lane - ids[0]) * laneGap;
+  const width = Math.max(minWidth, panel / scale) * zoom;
+  const gutter = isNarrow ? 72 : 100; // the width reserved for the names of the lanes
+  const right = width - (isNarrow ? 4 : 14);
+  const size = isTight || isNarrow ? 0.8 : ids.length > 6 ? 0.85 : 1; // of arrows, dots and marks
+  const messages = withTimes([...trace.messages, ...(isRealTime ? [] : expectedOf(trace, ids))], trace.durationUs);
+  const ends = [...trace.phases.map((phase) => phase.endedUs ?? trace.durationUs), ...(isRealTime ? messages.map((message) => message.arrived) : [])];
+  const time = timeScale(Math.max(1, ...ends), gutter, right - 8);
+  const columns = isRealTime ? [] : columnsOf(trace, messages, gutter, right);
+  const heard = new Set(messages.filter((message) => message.mark !== 'missing').map((message) => message.from));
+  const arrows = messages.map((message) => {
+    // A fault is marked on the lane of the sender, unless the message was lost on its way from a sender that others heard.
+    const isLost = message.mark === 'missing' && message.sentUs !== undefined && heard.has(message.from);
+    const markAt = isLost ? 'to' : message.mark in marks ? 'from' : null;
+    const [x1, x2] = isRealTime ? [time.x(message.sent), time.x(message.arrived)] : placeInColumn(message, markAt, columns, ids.length, size);
+    // The part of the arrow that this silo saw, or null for all of it. A message that arrived was sent too, but the time of that is a guess.
+    const seen = message.mark === 'expected' ? [] : message.mark !== 'unseen' ? null : message.arrivedUs === undefined ? [0, 0.5] : isRealTime ? [0.5, 1] : null;
+    return { message, markAt, seen, x1, y1: y(message.from), x2: Math.max(x1 + 1, x2), y2: y(message.to) };
+  });
   return {
-    width,
-    height,
-    gutter,
-    scale: options.scale,
-    axisY: height - bottom + 4,
-    lanes: lanes.map((id) => ({ id, y: laneY.get(id), isPrimary: id === trace.primary, name: nameOfLane(id, id === trace.primary, isTight) })),
-    isTight,
-    arrows,
-    steps: stepsOf(arrows),
-    bands: bandsOf(starts, time.x, width - rightMargin),
-    ticks: time.ticks,
-    dots: dotsOf(trace, time.x, laneY),
-    x: time.x,
+    width, gutter, right, scale, size, isTight, isNarrow, isRealTime, headHeight, time, arrows,
+    height: y(ids.at(-1)) + 24,
+    lanes: ids.map((id) => ({ id, y: y(id), isPrimary: id === trace.primary, isSeen: id < 0 || trace.hosted.includes(id), name: nameOfLane(id, id === trace.primary, isTight) })),
+    bands: [...Map.groupBy(columns, (column) => phaseOf(column.kind))].map(([phase, own]) => ({ phase, x1: own[0].x1, x2: own.at(-1).x2 })),
+    steps: stepsOf(arrows, isRealTime),
+    dots: dotsOf(trace, columns, time, size).map((dot) => ({ ...dot, y: y(dot.replica) })),
   };
 }
 
@@ -51,130 +60,75 @@ function nameOfLane(id, isPrimary, isTight) {
   return id < 0 ? 'client' : isTight ? String(id) : `${isPrimary ? 'primary' : 'replica'} ${id}`;
 }
 
-function lanesOf(trace) {
-  const replicas = Array.from({ length: trace.replicas }, (_, id) => id);
-  return trace.messages.some((message) => message.from < 0 || message.to < 0) ? [-1, ...replicas] : replicas;
+/**
+ * Lists the messages that this silo cannot see, but can expect from what it saw: a broadcast that arrived here also went
+ * to the others, a proposed request was sent to the primary, and a replica that commits also replies. So nothing is
+ * expected of a replica that is silent or lies.
+ */
+function expectedOf(trace, lanes) {
+  const elsewhere = lanes.filter((id) => id >= 0 && !trace.hosted.includes(id));
+  const received = trace.messages.filter((message) => message.mark === 'unseen' && message.arrivedUs !== undefined);
+  const expected = received.flatMap(({ kind, from }) => [
+    ...(broadcasts.has(kind) ? elsewhere.filter((to) => to !== from).map((to) => ({ kind, from, to })) : []),
+    ...(kind === 'commit' && trace.complete && trace.requests > 0 ? [{ kind: 'reply', from, to: -1 }] : []),
+  ]);
+  if (trace.requests > 0 && elsewhere.includes(trace.primary) && !trace.messages.some((message) => message.kind === 'request')) expected.push({ kind: 'request', from: -1, to: trace.primary });
+  return [...Map.groupBy(expected, ({ kind, from, to }) => `${kind}/${from}/${to}`).values()].map(([message]) => ({ ...message, mark: 'expected' }));
 }
 
-/**
- * Gives every message a send time and an arrival time. An unknown time is estimated from other messages of the same
- * kind.
- */
-function complete(trace) {
-  const flights = Map.groupBy(trace.messages.filter((one) => one.sentUs !== undefined && one.arrivedUs !== undefined), (one) => one.kind);
-  const median = (values) => values.toSorted((a, b) => a - b)[values.length >> 1];
-  const typical = (kind) => {
-    const known = flights.get(kind);
-    return known ? Math.max(1, median(known.map((one) => one.arrivedUs - one.sentUs))) : Math.max(1, trace.durationUs * 0.08);
-  };
-  const starts = Map.groupBy(trace.messages.filter((one) => one.sentUs !== undefined), (one) => one.kind); // includes replies, whose arrival is never known
-  const usualStart = (kind) => median(starts.get(kind)?.map((one) => one.sentUs) ?? [0]);
-  return trace.messages.map((message, index) => {
-    const flight = typical(message.kind);
-    const sent = message.sentUs ?? (message.arrivedUs !== undefined ? message.arrivedUs - flight : usualStart(message.kind));
-    const arrived = message.arrivedUs ?? sent + flight;
-    return { ...message, index, sent: Math.max(0, sent), arrived: Math.max(sent, arrived) };
+/** Gives every message a send time and an arrival time. An unknown time is estimated from other messages of its kind. */
+function withTimes(messages, durationUs) {
+  const median = (values) => values.filter(Number.isFinite).sort((a, b) => a - b).find((_, index, all) => index === all.length >> 1);
+  const usual = new Map([...Map.groupBy(messages, (message) => message.kind)].map(([kind, all]) =>
+    [kind, { flight: median(all.map((one) => one.arrivedUs - one.sentUs)) ?? durationUs * 0.04, start: median(all.map((one) => one.sentUs)) ?? 0 }]));
+  return messages.map((message, index) => {
+    const { flight, start } = usual.get(message.kind);
+    const sent = message.sentUs ?? (message.arrivedUs !== undefined ? message.arrivedUs - flight : start);
+    return { ...message, index, sent: Math.max(0, sent), arrived: Math.max(sent, message.arrivedUs ?? sent + flight) };
   });
 }
 
-/**
- * Maps microseconds to x positions. If `even` is true, each phase gets a band of the same width, over which its send
- * and arrival times are spread. Their order is kept, but distances no longer show durations.
- */
-function timeScale(trace, messages, starts, even, left, right) {
-  const last = Math.max(trace.durationUs, 1, ...messages.map((message) => message.arrived));
-  const room = right - left;
-  if (!even) {
-    const x = (us) => left + (room * us) / last;
-    const step = niceStep(last / Math.max(2, Math.floor(room / tickRoom)));
-    const ticks = [];
-    for (let us = 0; us <= last; us += step) ticks.push({ us, x: x(us) });
-    return { x, ticks };
-  }
-
-  const moments = [...new Set([0, last, ...messages.flatMap((message) => [message.sent, message.arrived])])].sort((a, b) => a - b);
-  const bandRoom = room / starts.length;
-  const places = moments.map((us) => {
-    const band = starts.findLastIndex((start) => start.us <= us);
-    return { us, band };
-  });
-  const inBand = Map.groupBy(places, (place) => place.band);
-  for (const [band, all] of inBand) {
-    const isLast = band === starts.length - 1;
-    all.forEach((place, index) => {
-      // Place the times closer together towards the band's end. With even spacing, the arrows from one replica to all
-      // others would overlap in one line.
-      const part = (index / Math.max(1, isLast ? all.length - 1 : all.length)) ** density;
-      place.x = left + (band + part) * bandRoom;
-    });
-  }
-
-  const x = (us) => {
-    const next = places.findIndex((place) => place.us >= us);
-    if (next <= 0) return next < 0 ? right : left;
-    const [a, b] = [places[next - 1], places[next]];
-    return a.x + ((b.x - a.x) * (us - a.us)) / (b.us - a.us);
-  };
-  const ticks = [];
-  for (const place of places) {
-    if (ticks.length === 0 || place.x - ticks.at(-1).x >= tickRoom) ticks.push({ us: place.us, x: place.x });
-  }
-
-  return { x, ticks };
+/** Maps microseconds to x positions, and chooses the ticks of the axis. */
+function timeScale(lastUs, left, right) {
+  const x = (us) => left + ((right - left) * us) / lastUs;
+  const least = Math.max(1, lastUs / Math.max(2, Math.floor((right - left) / tickRoom)));
+  const power = 10 ** Math.floor(Math.log10(least));
+  const step = [1, 2, 5, 10].find((factor) => factor * power >= least) * power;
+  return { x, ticks: Array.from({ length: Math.floor(lastUs / step) + 1 }, (_, index) => index * step) };
 }
 
-function niceStep(least) {
-  const power = 10 ** Math.floor(Math.log10(Math.max(least, 1)));
-  return [1, 2, 5, 10].find((factor) => factor * power >= least) * power;
+/** Gives each kind of message its part of the width. Two kinds of one phase share that phase's column. */
+function columnsOf(trace, messages, left, right) {
+  const present = new Set([...(usualKinds[trace.kind] ?? []), ...messages.map((message) => message.kind)]);
+  if (present.has('new-view')) present.delete('pre-prepare'); // the NEW-VIEW has carried the proposal
+  const kinds = [...present].sort((a, b) => kindOrder.indexOf(a) - kindOrder.indexOf(b));
+  const weights = kinds.map((kind) => (kinds.some((other) => other !== kind && phaseOf(other) === phaseOf(kind)) ? 0.55 : 1));
+  const sum = (count) => weights.slice(0, count).reduce((a, b) => a + b, 0);
+  const x = (index) => left + ((right - left) * sum(index)) / sum(kinds.length);
+  const longest = (kind) => Math.max(...messages.filter((message) => message.kind === kind).map(({ from, to }) => Math.abs(from - to)));
+  return kinds.map((kind, index) => ({ kind, x1: x(index), x2: x(index + 1), longest: longest(kind) }));
 }
 
-function arrowOf(message, x, laneY) {
-  const x1 = x(message.sent);
-  const y1 = laneY.get(message.from);
-  const x2 = Math.max(x1 + 1, x(message.arrived));
-  const y2 = laneY.get(message.to);
-  // If a message did not arrive, or one end is unknown, only the part at the known end is drawn.
-  const isFrom = message.arrivedUs === undefined || message.sentUs !== undefined;
-  const part = message.mark === 'missing' ? 0.55 : message.mark === 'unseen' ? 0.5 : 1;
-  const cut = (a, b) => a + (b - a) * part;
-  const ends = isFrom
-    ? { x1, y1, x2: cut(x1, x2), y2: cut(y1, y2) }
-    : { x1: x2 - (x2 - x1) * part, y1: y2 - (y2 - y1) * part, x2, y2 };
-  return { ...ends, message, hasHead: message.mark !== 'missing' && (part === 1 || !isFrom) };
+/** An arrow from a farther lane ends farther to the right, so that the heads at one receiver can be counted. */
+function placeInColumn({ kind, from, to }, markAt, columns, lanes, size) {
+  const { x1, x2, longest } = columns.find((column) => column.kind === kind);
+  const stagger = (Math.min((x2 - x1) * 0.3, 70) * (longest - Math.abs(from - to))) / lanes;
+  const start = x1 + size * ((kind === 'reply' ? 12 : 0) + (markAt === 'from' ? 15 : 0)); // after the dots
+  return [start, x2 - (markAt === 'to' ? 15 * size : 6 * size + stagger)];
 }
 
 /** Groups the arrows into steps. A step has the messages of one kind that one sender sends together. */
-function stepsOf(arrows) {
+function stepsOf(arrows, isRealTime) {
   const steps = Map.groupBy(arrows, ({ message }) => `${message.kind}/${message.from}/${message.mark === 'resent' ? message.sent : ''}`);
-  return [...steps.values()].sort((a, b) => a[0].message.sent - b[0].message.sent || rank(a) - rank(b) || a[0].message.from - b[0].message.from);
+  return [...steps.values()].sort(([{ message: a }], [{ message: b }]) =>
+    (isRealTime ? a.sent - b.sent : 0) || kindOrder.indexOf(a.kind) - kindOrder.indexOf(b.kind) || a.from - b.from);
 }
 
-function rank(step) {
-  return kindOrder.indexOf(step[0].message.kind);
-}
-
-/** Finds when each phase begins, which is when the first message of its kind is sent. Replicas can be in different phases at the same time, and
- *  the waterfall shows the phase of each. */
-function startsOf(messages) {
-  const first = new Map();
-  for (const message of messages) {
-    if (message.mark === 'resent') continue;
-    first.set(message.kind, Math.min(first.get(message.kind) ?? Infinity, message.sent));
-  }
-
-  const starts = [...first].map(([kind, us]) => ({ kind, us })).sort((a, b) => a.us - b.us || kindOrder.indexOf(a.kind) - kindOrder.indexOf(b.kind));
-  return starts.length > 0 ? [{ ...starts[0], us: 0 }, ...starts.slice(1)] : [{ kind: '', us: 0 }];
-}
-
-/** Makes a band for each phase, from its beginning to the beginning of the next. */
-function bandsOf(starts, x, right) {
-  return starts.map(({ kind, us }, index) => ({ kind, x1: x(us), x2: index + 1 < starts.length ? x(starts[index + 1].us) : right }));
-}
-
-/** Makes the dots that show when each replica had prepared, committed and executed. */
-function dotsOf(trace, x, laneY) {
+/** Makes the dots that show that a replica had prepared, committed and executed. Each stands at the end of its phase. */
+function dotsOf(trace, columns, time, size) {
   const ends = { prepare: 'prepared', commit: 'committed', execute: 'executed' };
+  const endOf = (phase) => (phase === 'execute' ? endOf('commit') + 12 * size : columns.find((column) => column.kind === phase).x2);
   return trace.phases
-    .filter((phase) => phase.phase in ends && phase.endedUs !== undefined && laneY.has(phase.replica))
-    .map((phase) => ({ what: ends[phase.phase], replica: phase.replica, us: phase.endedUs, x: x(phase.endedUs), y: laneY.get(phase.replica) }));
+    .filter(({ phase, endedUs }) => phase in ends && endedUs !== undefined)
+    .map(({ phase, replica, endedUs }) => ({ what: ends[phase], phase, replica, us: endedUs, x: columns.length > 0 ? endOf(phase) : time.x(endedUs) }));
 }

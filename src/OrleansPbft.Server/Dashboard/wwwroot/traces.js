@@ -3,7 +3,7 @@
 
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
-import { count, duration, timeOfDay } from './format.js';
+import { duration, time, visible } from './format.js';
 import { currentRoute } from './routes.js';
 
 const kept = 60;
@@ -20,14 +20,12 @@ const followMs = 1500;
 
 const refreshMs = 300;
 
-const kindWords = { request: 'request', viewChange: 'view change', checkpoint: 'checkpoint' };
-const kindSigns = { request: '→', viewChange: '⟳', checkpoint: '◆' };
-
 export class TraceStrip {
   #items = [];
   #selected = null; // the id of the trace that is shown
   #shown = null; // the trace itself
   #filter = '';
+  #methods = new Map(); // the first method that each recent batch has called, by sequence number
   #following = true;
   #followTimer = 0;
   #refreshTimer = 0;
@@ -43,13 +41,10 @@ export class TraceStrip {
       if (option) this.pick(option.dataset.id);
     });
     this.list.addEventListener('keydown', (event) => this.#onKey(event));
-    for (const radio of document.querySelectorAll('input[name=trace-kind]')) {
-      radio.addEventListener('change', () => {
-        this.#filter = radio.value;
-        this.refresh();
-      });
-    }
-
+    byId('trace-kind').addEventListener('change', (event) => {
+      this.#filter = event.target.value;
+      this.refresh();
+    });
     byId('follow').addEventListener('click', () => this.follow(!this.#following));
   }
 
@@ -62,6 +57,8 @@ export class TraceStrip {
   async refresh() {
     const filter = this.#filter;
     const { items } = await read(`/v1/traces?limit=${kept}${filter ? `&kind=${filter}` : ''}`);
+    const called = items.some(isSigned) ? await read('/v1/grains/calls') : []; // newest first
+    this.#methods = new Map(called.map(({ sequence, calls: [call] }) => [sequence, call && `${call.grain}.${call.method}`]));
     if (filter !== this.#filter) return;
     this.#items = items;
     this.#draw();
@@ -92,6 +89,7 @@ export class TraceStrip {
     // The silo's event stream skips some traces. If the previous sequence number is missing, reload the whole list
     // after a short delay.
     if (place < 0 && item.kind === 'request' && !this.#items.some((one) => one.kind === 'request' && one.sequence === item.sequence - 1)) this.refreshSoon();
+    if (isSigned(item) && !this.#methods.has(item.sequence)) this.refreshSoon();
     this.#items.sort(newestFirst);
     this.#items.length = Math.min(this.#items.length, kept);
     this.#drawSoon();
@@ -142,6 +140,9 @@ export class TraceStrip {
     const asked = ++this.#asking;
     this.#selected = id;
     this.#mark();
+    const option = this.list.querySelector('[aria-selected=true]');
+    const left = option?.offsetLeft - this.list.scrollLeft; // scrollIntoView would scroll the page too
+    if (left < 0 || left >= this.list.clientWidth) this.list.scrollLeft += left;
     for (let attempt = 0; attempt < maxAttempts; attempt++) {
       try {
         const trace = await read(`/v1/traces/${encodeURIComponent(id)}`);
@@ -198,11 +199,11 @@ export class TraceStrip {
   }
 
   #option(item) {
-    const anomalies = item.anomalies > 0 ? el('span', { class: 'anomalies' }, `! ${count(item.anomalies)}`, el('span', { class: 'unseen' }, ' anomalies')) : null;
+    const anomalies = item.anomalies > 0 ? el('span', { class: 'anomalies' }, '!', el('span', { class: 'unseen' }, `${item.anomalies} missing or false messages`)) : null;
     return el('li', { role: 'option', 'data-id': item.id, 'data-kind': item.kind, tabindex: '-1', title: item.title },
-      el('span', { class: 'trace-id' }, el('span', { 'aria-hidden': 'true', class: 'kind-sign' }, kindSigns[item.kind] ?? '·'),
-        el('span', { class: 'unseen' }, `${kindWords[item.kind] ?? item.kind} `), nameOfTrace(item), anomalies),
-      el('span', { class: 'trace-time' }, item.complete ? duration(item.durationUs) : 'under way', el('span', { class: 'faint' }, ` ${timeOfDay(item.start).slice(0, 8)}`)));
+      el('span', { class: 'trace-name' }, anomalies, ...nameOfTrace(item, isSigned(item) && this.#methods.get(item.sequence)).split(/(?<=\.)/).flatMap((part) => [part, el('wbr')])),
+      el('span', {}, item.kind === 'viewChange' ? `view ${item.view}` : `n ${item.sequence}`),
+      el('span', {}, item.complete ? duration(item.durationUs) : 'under way'), el('span', { class: 'faint' }, time(item.start)));
   }
 
   #mark() {
@@ -226,7 +227,6 @@ export class TraceStrip {
     const next = options[Math.min(options.length - 1, Math.max(0, now + step))];
     this.pick(next.dataset.id);
     next.focus();
-    next.scrollIntoView({ block: 'nearest', inline: 'nearest' });
   }
 }
 
@@ -247,7 +247,12 @@ function newestFirst(a, b) {
   return a.start < b.start ? 1 : -1;
 }
 
-function nameOfTrace(item) {
-  if (item.kind === 'viewChange') return `view ${item.view}`;
-  return item.kind === 'checkpoint' ? `checkpoint ${item.sequence}` : `n ${item.sequence}`;
+/** The trace of a signed call does not name the method, but the list of recent calls does. */
+function isSigned(item) {
+  return item.operation === 'signed call';
+}
+
+function nameOfTrace({ kind, operation, requests }, method) {
+  if (operation) return `${visible(method || operation)}${requests > 1 ? ` +${requests - 1}` : ''}`;
+  return { viewChange: 'view change', checkpoint: 'checkpoint' }[kind] ?? `${requests === 0 ? 'empty' : 'unknown'} batch`;
 }

@@ -37,6 +37,8 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     public ILocator Answer => Page.Locator("#answer");
 
+    public ILocator Columns => Diagram.Locator(".band-name");
+
     public ILocator Caption => Page.Locator("#caption");
 
     /// <summary>The link to one of the page's views.</summary>
@@ -91,7 +93,7 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     /// <summary>Chooses which traces are listed: All, Requests, View changes, Checkpoints.</summary>
     public Task ChooseTracesAsync(string kind) =>
-        Page.GetByRole(AriaRole.Radio, new() { Name = kind, Exact = true }).CheckAsync();
+        Page.GetByLabel("Which traces").SelectOptionAsync(new SelectOptionValue { Label = kind });
 
     /// <summary>
     /// How many messages of each kind one request costs with n replicas, if none of them is late. A replica sends no
@@ -132,6 +134,33 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     /// <summary>The arrows of one kind in the diagram, without retransmissions.</summary>
     public ILocator Arrows(string kind) => Diagram.Locator($".message[data-kind='{kind}']:not([data-mark=resent])");
+
+    /// <summary>Checks that there are arrows, and that each stays in the column that has its phase's name.</summary>
+    public async Task KeepsArrowsInColumnsAsync()
+    {
+        await Expect(Diagram.Locator(".message").First).ToBeAttachedAsync();
+        var strays = await Page.EvaluateAsync<string[]>(
+            """
+            () => [...document.querySelectorAll('#diagram .message')].filter((message) => {
+              const band = [...document.querySelectorAll('#diagram .band')].find((one) => one.textContent === message.dataset.phase);
+              const [arrow, column] = [message.querySelector('.arrow').getBBox(), band.querySelector('rect').getBBox()];
+              return arrow.x < column.x - 2 || arrow.x + arrow.width > column.x + column.width;
+            }).map((message) => message.textContent)
+            """
+        );
+        Assert.Empty(strays);
+    }
+
+    /// <summary>The entries in the list of traces that are partly hidden, or whose text overflows.</summary>
+    public Task<string[]> CutOffTracesAsync() =>
+        Page.EvaluateAsync<string[]>(
+            """
+            () => [...document.querySelectorAll('#trace-list li')].filter((entry) => {
+              const [own, list] = [entry.getBoundingClientRect(), entry.parentElement.getBoundingClientRect()];
+              return entry.scrollWidth > entry.clientWidth || [list.left, list.right].some((edge) => own.left + 1 < edge && edge < own.right - 1);
+            }).map((entry) => entry.textContent)
+            """
+        );
 
     /// <summary>The name of a replica in the diagram, which is a button.</summary>
     public ILocator NameOf(int replica) =>
