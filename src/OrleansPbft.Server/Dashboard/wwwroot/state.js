@@ -2,7 +2,7 @@
 
 import { grainPath, read } from './api.js';
 import { byId, el, replace, setText, tableOf } from './dom.js';
-import { count } from './format.js';
+import { count, time } from './format.js';
 import { Pages } from './pages.js';
 import { rangeForm } from './range.js';
 import { showKey, showMembers, showValue } from './values.js';
@@ -36,7 +36,7 @@ export class StatePanel {
 
 function showWaiting({ reminders, oneWayCalls, hasMore }) {
   const describe = (kind, { due, period, failures }) =>
-    `${kind}, due ${new Date(due).toLocaleString()}${period ? `, every ${period}` : ''}${failures ? `, failures in a row: ${count(failures)}` : ''}`;
+    `${kind}, due ${time(due)}${period ? `, every ${period}` : ''}${failures ? `, failures in a row: ${count(failures)}` : ''}`;
   return el('section', { class: 'collection', 'aria-label': 'Waiting work' },
     el('h3', {}, 'Waiting work'),
     showMembers([
