@@ -454,7 +454,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             {
                 ClientMetrics.OnRead(ReadOutcome.Accepted);
                 ClientMetrics.OnAccepted(_context.Now.Since(began));
-                span?.SetTag(PbftTelemetry.Sequence, outcome.Sequence.Value).SetTag(PbftTelemetry.Outcome, "accepted");
+                if (span is not null)
+                    CallSpans.SetOutcome(span, outcome).SetTag(PbftTelemetry.Outcome, "accepted");
                 return outcome;
             }
 

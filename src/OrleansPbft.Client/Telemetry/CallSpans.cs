@@ -72,10 +72,15 @@ internal sealed class CallSpans
     {
         ClientMetrics.OnAccepted(now.Since(call.Submitted));
         if (call.Activity is { } span)
-            Spans.End(
-                span.SetTag(PbftTelemetry.View, outcome.View.Number)
-                    .SetTag(PbftTelemetry.Sequence, outcome.Sequence.Value)
-            );
+            Spans.End(SetOutcome(span, outcome).SetTag(PbftTelemetry.View, outcome.View.Number));
+    }
+
+    /// <summary>Notes an agreed answer. A refusal is an error, without its text, which may be personal data.</summary>
+    public static Activity SetOutcome(Activity span, BundleOutcome outcome)
+    {
+        if (outcome.Results is [{ Status: not ExecutionStatus.Done and var status }, ..])
+            span.SetStatus(ActivityStatusCode.Error).SetTag(PbftTelemetry.ErrorType, $"{status}");
+        return span.SetTag(PbftTelemetry.Sequence, outcome.Sequence.Value);
     }
 
     public static void OnCancelled(PendingCall call)

@@ -15,9 +15,8 @@ internal sealed class TraceLimiter
     /// <param name="trace">
     /// The context that came with the request. If there was none, it becomes the parent for the root of a new trace.
     /// </param>
-    /// <param name="mayBegin">True if the request has come straight from its client, and somebody listens here.</param>
-    public bool TryAdmit(ref ActivityContext trace, bool mayBegin, Instant now) =>
+    public bool TryAdmit(ref ActivityContext trace, Instant now) =>
         trace == default
-            ? mayBegin && TraceSampling.TryBegin(out trace) && _begun.TryTake(now.Microseconds)
+            ? TraceSampling.TryBegin(out trace) && _begun.TryTake(now.Microseconds)
             : trace.IsSampled() && _continued.TryTake(now.Microseconds);
 }

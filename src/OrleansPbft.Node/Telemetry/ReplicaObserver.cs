@@ -105,7 +105,7 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         _executedBefore = _machine.LastExecuted;
         if (arrival.Input.Kind == InputKind.Request)
-            _requests.OnArrived(arrival);
+            _requests.OnArrived(arrival.Input.Request.Id, arrival.Trace, arrival.At);
         if (TimesSlots)
             _timelines.OnArrived(arrival, _machine.View, _executedBefore);
     }
@@ -135,8 +135,11 @@ internal sealed class ReplicaObserver : ILoopObserver
     {
         switch (effect.Kind)
         {
-            case EffectKind.Relay:
-                return OnForwarding(effect.Request, effect.To, now);
+            case EffectKind.Relay when effect.Request is { } forwarded:
+                return OnForwarding(forwarded.Id, effect.To, now);
+            case EffectKind.Order:
+                _requests.OnOrder(effect.Request!.Id, now);
+                break;
             case EffectKind.Broadcast when !effect.IsVote && effect.Message is PrePrepare proposal:
                 return LeaderSpans.OnProposed(proposal, _requests, now, OrderingGrain, Services);
             case EffectKind.Accuse:
@@ -304,7 +307,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         var isExecution = what.Kind == ProtocolEventKind.Executed;
         SlotSpans.Write(_id, name, kind, phase, failure: isExecution ? FindFailure(what.Batch) : null);
         if (isExecution)
-            WriteTrialSpans(what.Sequence);
+            WriteTrialSpans(what.Sequence, what.Batch);
     }
 
     private (string Method, ExecutionStatus Status)? FindFailure(Batch? batch) =>
@@ -340,11 +343,16 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// Writes the spans of an executed batch's trial, and of the grain calls in that trial. They cannot be written when
     /// the trial ends, because their trace context comes only with the proposal.
     /// </summary>
-    private void WriteTrialSpans(SequenceNumber sequence)
+    /// <remarks>
+    /// A backup does not know which of several operations is the sampled one. The others may belong to other callers, so
+    /// only a batch with one operation gets spans of grain calls.
+    /// </remarks>
+    private void WriteTrialSpans(SequenceNumber sequence, Batch? batch)
     {
         if (_timelines.FindTrial(sequence) is not { } trial)
             return;
-        if (SlotSpans.Write(_id, SpanNames.Endorse, ActivityKind.Internal, trial) is { } span && Calls is not null)
+        var span = SlotSpans.Write(_id, SpanNames.Endorse, ActivityKind.Internal, trial);
+        if (span is not null && Calls is not null && batch is { Requests: [{ Operations.Length: 1 }] })
             SlotSpans.WriteCalls(_id, span, Calls.CallsIn(sequence.Value), _clock.Now);
     }
 
@@ -371,10 +379,10 @@ internal sealed class ReplicaObserver : ILoopObserver
     /// <summary>
     /// Writes the span for a request that is forwarded to a peer, and returns the trace context to send along.
     /// </summary>
-    private ActivityContext OnForwarding(Request? request, ReplicaId to, Instant now)
+    private ActivityContext OnForwarding(RequestId request, ReplicaId to, Instant now)
     {
-        if (request is null || !_requests.TryGet(request.Id, out var trace))
-            return default;
+        if (!_requests.TryGet(request, out var trace) || trace.BeginsHere)
+            return _requests.ContextOfUntraced(request);
         var span = Spans.Begin(
             _source,
             SpanNames.Forward,
@@ -384,8 +392,9 @@ internal sealed class ReplicaObserver : ILoopObserver
         );
         if (span is not null)
         {
-            span.InGrain(GrainNames.Replica, trace.BeginsHere ? CallSpans.NameOf(request, Services) : null);
-            span.SetTag(PbftTelemetry.Replica, _id.Index).SetTag(PbftTelemetry.Peer, to.Index);
+            span.InGrain(GrainNames.Replica)
+                .SetTag(PbftTelemetry.Replica, _id.Index)
+                .SetTag(PbftTelemetry.Peer, to.Index);
             Spans.End(span, now.ToDateTimeOffset());
         }
 

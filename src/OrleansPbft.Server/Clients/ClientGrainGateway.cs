@@ -100,7 +100,7 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
         var id = request?.Id ?? _last.Request;
         if (trace == default && id == _last.Request)
             trace = _last.Trace; // a retransmission begins no second trace
-        var span = gateway.Limits.Traces.TryAdmit(ref trace, mayBegin: true, gateway.Nodes.Clock.Now)
+        var span = gateway.Limits.Traces.TryAdmit(ref trace, gateway.Nodes.Clock.Now)
             ? Spans.Begin(PbftTelemetry.Source, SpanNames.Relay, ActivityKind.Server, trace)
             : null;
         var isRoot = trace.SpanId == default && request is not null;

@@ -43,8 +43,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
             .Services.AddOpenTelemetry()
             .ConfigureResource(resource.Describe)
             .WithMetrics(static metrics => Export(metrics.AddMeter(PbftTelemetry.Name).AddRuntimeInstrumentation()));
+        HttpSampling.AddTo(builder.Services, isStranger: static _ => true);
         _server = builder.Build();
-        _server.UseHttpSampling(isStranger: static _ => true);
         _server.MapHealthApi();
         _server.MapPrometheusScrapingEndpoint(MetricsPath);
     }

@@ -70,6 +70,9 @@ public static class PbftEndpoints
                     Hosts = settings.Http.HostNames,
                 }
             );
+        HttpSampling.AddTo(builder.Services, static context =>
+            Caller.Of(context) is { IsOperator: false, IsApplication: false }
+        );
         builder.Services.AddPbftClientPort();
         if (settings.Problems.Count == 0) // otherwise the start is about to fail, and must not load any keys
             builder.Services.AddOptions<ClientPortOptions>().Configure<SiloServices>(FitLongestRequest);
@@ -78,7 +81,6 @@ public static class PbftEndpoints
 
     internal static void MapEndpoints(this WebApplication app, SiloServices silo)
     {
-        app.UseHttpSampling(static context => Caller.Of(context) is { IsOperator: false, IsApplication: false });
         app.UseBrowserHeaders();
         if (silo.Federation is not null)
             app.UseFederation(silo.Epochs);

@@ -1,42 +1,53 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Corrects how ASP.NET Core's instrumentation samples the requests to our web servers.</summary>
-internal static class HttpSampling
+/// <summary>Gives each request to one of our web servers its caller's trace context, and limits strangers' traces.</summary>
+internal sealed class HttpSampling(HostClock clock, Func<HttpContext, bool> isStranger) : IStartupFilter
 {
-    /// <summary>Adds the middleware. It must come first, so that it also sees the requests that are refused.</summary>
-    /// <param name="isStranger">True for a caller that has shown no token, and would need one.</param>
-    public static void UseHttpSampling(this WebApplication app, Func<HttpContext, bool> isStranger)
-    {
-        var (strangers, clock) = (
-            TraceSampling.CreateLimiter(),
-            app.Services.GetRequiredService<SiloServices>().Nodes.Clock
-        );
-        app.Use(
-            (context, next) =>
-            {
-                // A parent-based sampler obeys any traceparent, so a stranger could have all its requests recorded.
-                if (
-                    Activity.Current is { Recorded: true } span
-                    && isStranger(context)
-                    && !strangers.TryTake(clock.Now.Microseconds)
-                )
-                    span.ActivityTraceFlags &= ~ActivityTraceFlags.Recorded;
+    private readonly TokenBucket _strangers = TraceSampling.CreateLimiter();
 
-                // Our own sampler drops every HTTP request without a traceparent, so that probes and the dashboard begin
-                // no traces. That is no decision about the calls that the request makes.
-                var isUndecided =
-                    TraceSampling.Ratio is not null && Activity.Current is { Recorded: false, ParentId: null };
-                return isUndecided ? WithoutActivityAsync(context, next) : next(context);
-            }
+    /// <summary>Adds this before all other middleware, so that it also sees the requests that those refuse.</summary>
+    /// <param name="isStranger">True for a caller that has shown no token, and would need one.</param>
+    public static void AddTo(IServiceCollection services, Func<HttpContext, bool> isStranger) =>
+        services.Insert(
+            0,
+            ServiceDescriptor.Singleton<IStartupFilter>(provider => new HttpSampling(
+                provider.GetRequiredService<SiloServices>().Nodes.Clock,
+                isStranger
+            ))
         );
+
+    public Action<IApplicationBuilder> Configure(Action<IApplicationBuilder> next) => app => next(app.Use(InvokeAsync));
+
+    private Task InvokeAsync(HttpContext context, RequestDelegate next)
+    {
+        // A parent-based sampler obeys any traceparent, so a stranger could have all its requests recorded.
+        var span = Activity.Current;
+        if (span is { Recorded: true })
+        {
+            span.ActivityTraceFlags &= ~ActivityTraceFlags.Recorded;
+            if (!isStranger(context) || _strangers.TryTake(clock.Now.Microseconds))
+                span.ActivityTraceFlags |= ActivityTraceFlags.Recorded;
+        }
+
+        // ASP.NET Core reads the header only if somebody listens or logs. And our own sampler drops each request without
+        // the header, so that probes begin no traces, which is no decision about the calls that the request makes.
+        var lacksCaller = span is null
+            ? context.Request.Headers.TraceParent.Count > 0
+            : span is { Recorded: false, ParentId: null } && TraceSampling.Ratio is not null;
+        return lacksCaller ? InvokeForCallerAsync(context, next) : next(context);
     }
 
-    private static async Task WithoutActivityAsync(HttpContext context, RequestDelegate next)
+    private static async Task InvokeForCallerAsync(HttpContext context, RequestDelegate next)
     {
+        var headers = context.Request.Headers;
         Activity.Current = null;
+        using var caller = Spans.Adopt(TraceContext.Parse(headers.TraceParent, headers.TraceState));
         await next(context);
     }
 }

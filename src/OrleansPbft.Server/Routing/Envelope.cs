@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Runtime.CompilerServices;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 
@@ -24,6 +25,10 @@ internal struct Envelope(
     /// <summary>The <see cref="Origin"/> of envelopes that come from clients.</summary>
     public const int FromClients = -1;
 
+    // Boxed, because Orleans allocates room for each envelope, and few have a context.
+    [NonSerialized]
+    private StrongBox<ActivityContext>? _trace = Box(trace);
+
     /// <summary>A whole envelope, as docs/reference/wire-format.md describes it.</summary>
     [Id(0)]
     public ReadOnlyMemory<byte> Bytes { get; init; } = bytes;
@@ -39,15 +44,14 @@ internal struct Envelope(
     /// <summary>
     /// The envelope's W3C trace context, if any. The context is not signed, so it is only a hint for tracing.
     /// </summary>
-    [field: NonSerialized]
-    public ActivityContext Trace { get; private set; } = trace;
+    public readonly ActivityContext Trace => _trace?.Value ?? default;
 
     /// <summary>Only Orleans' serializer uses this. As on a link, the <c>tracestate</c> does not leave the process.</summary>
     [Id(2)]
     public string? TraceParent
     {
         readonly get => Trace.ToTraceParent();
-        set => Trace = TraceContext.Parse(value);
+        set => _trace = Box(TraceContext.Parse(value));
     }
 
     /// <summary>
@@ -58,4 +62,6 @@ internal struct Envelope(
     public IMessage? Verified { get; } = verified;
 
     public readonly IncomingEnvelope ToIncoming() => new(Bytes, Origin, Trace, Verified);
+
+    private static StrongBox<ActivityContext>? Box(ActivityContext trace) => trace == default ? null : new(trace);
 }

@@ -95,7 +95,7 @@ internal sealed class Caller
 
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, HttpAccess access)
     {
-        var host = request.Host.Host;
+        var host = HostOf(request).Host;
         var isLocalName = host.Length == 0 || IsLocalName(host); // only non-browser callers omit the host
         var header = request.Headers.Authorization.ToString();
         var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
@@ -124,6 +124,18 @@ internal sealed class Caller
         };
     }
 
+    private static HostString HostOf(HttpRequest request)
+    {
+        try
+        {
+            return request.Host;
+        }
+        catch (ArgumentException) // a name that cannot be decoded is one more unknown name, and no error to log
+        {
+            return new(request.Headers.Host.ToString());
+        }
+    }
+
     private static bool IsOfAnotherSite(HttpRequest request)
     {
         var site = request.Headers["Sec-Fetch-Site"];
@@ -133,7 +145,7 @@ internal sealed class Caller
         return origin.Count > 0
             && !(
                 Uri.TryCreate(origin.ToString(), UriKind.Absolute, out var uri)
-                && string.Equals(uri.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
+                && string.Equals(uri.Authority, HostOf(request).Value, StringComparison.OrdinalIgnoreCase)
             );
     }
 

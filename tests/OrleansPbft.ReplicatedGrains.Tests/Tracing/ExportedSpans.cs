@@ -19,13 +19,14 @@ internal sealed class ExportedSpans : IDisposable
     private readonly ConcurrentQueue<Activity> _spans = [];
     private readonly TracerProvider _provider;
 
-    public ExportedSpans() =>
-        _provider = Sdk.CreateTracerProviderBuilder()
-            .AddSource(_application.Name, "OrleansPbft*", "System.Net.Http")
-            .AddAspNetCoreInstrumentation()
+    public ExportedSpans(bool withHttp = true)
+    {
+        var traces = Sdk.CreateTracerProviderBuilder()
+            .AddSource(_application.Name, "OrleansPbft*")
             .SetSampler(new ParentBasedSampler(new RootSampler()))
-            .AddProcessor(new SimpleActivityExportProcessor(new Exporter(_spans)))
-            .Build();
+            .AddProcessor(new SimpleActivityExportProcessor(new Exporter(_spans)));
+        _provider = (withHttp ? traces.AddSource("System.Net.Http").AddAspNetCoreInstrumentation() : traces).Build();
+    }
 
     /// <summary>The spans that the product has exported for calls. Maintenance has traces of its own.</summary>
     public Activity[] OfCalls =>

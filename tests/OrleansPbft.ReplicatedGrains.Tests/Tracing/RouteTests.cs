@@ -32,8 +32,8 @@ public sealed class RouteTests : IAsyncLifetime
     private readonly DirectoryInfo _folders = Directory.CreateTempSubdirectory("orleanspbft-traces-");
     private readonly HttpClient _http = new() { Timeout = SafetyNet.Limit };
     private readonly ECDsa _userKey = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-    private readonly ExportedSpans _spans = new();
     private readonly Stack<Func<ValueTask>> _stops = [];
+    private ExportedSpans _spans = new();
 
     public interface IOdometer : IReplicatedGrain, IGrainWithStringKey
     {
@@ -66,6 +66,17 @@ public sealed class RouteTests : IAsyncLifetime
         await CheckLinksAsync(routes);
         await CheckMalformedHeadersAsync(AddressOf(silo));
         await CheckStrangersAsync(AddressOf(silo));
+
+        // Without a listener and without a log, ASP.NET Core does not read the header.
+        _spans.Dispose();
+        _spans = new(withHttp: false);
+        using var root = _spans.Begin();
+        _http.DefaultRequestHeaders.Add("traceparent", root.Id);
+        await CallAsync(_http, AddressOf(silo), "Read");
+        Assert.Equal(
+            root.SpanId,
+            Assert.Single(_spans.OfCalls, static span => span.OperationName == "read").ParentSpanId
+        );
     }
 
     [Fact]
@@ -230,6 +241,9 @@ public sealed class RouteTests : IAsyncLifetime
         );
 
         await Poll.UntilAsync(() => roots.All(root => LeadsToPhases(root.TraceId)));
+        Assert.All(roots, root =>
+            Assert.InRange(_spans.In(root).Count(static span => span.OperationName == "Odometer.Advance"), 0, Replicas)
+        );
         Assert.Contains(roots, root => !_spans.In(root).Any(static span => span.OperationName == "commit"));
 
         bool LeadsToPhases(ActivityTraceId trace) =>
@@ -251,7 +265,7 @@ public sealed class RouteTests : IAsyncLifetime
         }
     }
 
-    /// <summary>A request that a proxy has passed on is a stranger's, because the silo has no token.</summary>
+    /// <summary>A request for an unknown host is a stranger's, also if that name cannot be decoded.</summary>
     private async Task CheckStrangersAsync(Uri silo)
     {
         using var root = _spans.Begin();
@@ -261,9 +275,9 @@ public sealed class RouteTests : IAsyncLifetime
         for (; sent < 2 * Allowed() && Stopwatch.GetElapsedTime(began) < SafetyNet.Limit; sent++)
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(silo, "/v1/status"));
-            request.Headers.Add("X-Forwarded-For", "192.0.2.1");
+            request.Headers.TryAddWithoutValidation("Host", sent % 2 == 0 ? "other.example" : "xn--");
             using var response = await _http.SendAsync(request, Cancelled);
-            Assert.Equal(System.Net.HttpStatusCode.Forbidden, response.StatusCode);
+            Assert.Equal(System.Net.HttpStatusCode.MisdirectedRequest, response.StatusCode);
         }
 
         Assert.InRange(_spans.In(root).Count(static span => span.Kind == ActivityKind.Server), 1, Allowed());

@@ -179,6 +179,21 @@ public sealed class TracingTests : IDisposable
         Assert.Equal(ratio == 0, request.Duration >= TimeSpan.FromSeconds(10));
     }
 
+    [Theory]
+    [InlineData(ExecutionStatus.Done, null)]
+    [InlineData(ExecutionStatus.Rejected, "Rejected")]
+    public void An_agreed_refusal_makes_the_span_an_error(ExecutionStatus status, string? error)
+    {
+        using var span = _app.StartActivity("call")!;
+
+        CallSpans.SetOutcome(span, new([new(status, default)], default, default, default));
+
+        Assert.Equal(
+            (error, error is not null),
+            (span.GetTagItem("error.type"), span.Status == ActivityStatusCode.Error)
+        );
+    }
+
     [Fact]
     public async Task Only_a_few_of_many_failures_get_a_span()
     {

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
@@ -8,7 +9,7 @@ namespace OrleansPbft.Node;
 /// <param name="Context">The parent span, or the trace that begins here.</param>
 internal readonly record struct RequestTrace(ActivityContext Context, Instant Arrived)
 {
-    /// <summary>True if the client records no trace, so that the request's first span here is the root.</summary>
+    /// <summary>True if the client records no trace, so that the span "order" is the root.</summary>
     public bool BeginsHere => Context.SpanId == default;
 }
 
@@ -22,24 +23,35 @@ internal sealed class RequestTraces(ActivitySource source)
     // Beyond this many traces, each new trace evicts the oldest.
     private const int MaxCount = 256;
 
+    // A request that still waits after half as many later requests may be sampled again.
+    private const int MaxNotSampled = 8192;
+
     private readonly OrderedDictionary<RequestId, RequestTrace> _traces = [];
+    private readonly GenerationalMap<RequestId, bool> _notSampled = new(MaxNotSampled);
     private readonly TraceLimiter _limiter = new();
 
     public int Count => _traces.Count;
 
-    /// <summary>
-    /// Remembers the trace context of a request that has arrived, if the request is sampled for tracing.
-    /// </summary>
-    public void OnArrived(in Arrival arrival)
+    /// <summary>Remembers the trace context with which a request has arrived.</summary>
+    public void OnArrived(RequestId request, ActivityContext trace, Instant at)
     {
-        var (request, trace) = (arrival.Input.Request.Id, arrival.Trace);
-        var mayBegin = arrival.Origin == IncomingEnvelope.FromClients && source.HasListeners();
-        if (TryGet(request, out _) || !_limiter.TryAdmit(ref trace, mayBegin, arrival.At))
-            return;
-        if (_traces.Count == MaxCount)
-            _traces.RemoveAt(0);
-        _traces.Add(request, new(trace, arrival.At));
+        if (trace != default && !TryAdd(request, trace, at))
+            _notSampled.Set(request, true);
     }
+
+    /// <summary>
+    /// Samples a request that has reached the leader without a context. Only the primary does that, because a client may
+    /// send its request to all replicas.
+    /// </summary>
+    public void OnOrder(RequestId request, Instant at)
+    {
+        if (source.HasListeners() && !_notSampled.TryGet(request, out _))
+            TryAdd(request, default, at);
+    }
+
+    /// <summary>The context for forwarding a request that is not traced here.</summary>
+    public ActivityContext ContextOfUntraced(RequestId request) =>
+        _notSampled.TryGet(request, out _) ? TraceSampling.NotSampled : default;
 
     /// <summary>Finds the trace context of a request. Returns false if the request is not traced.</summary>
     public bool TryGet(RequestId request, out RequestTrace trace)
@@ -67,5 +79,17 @@ internal sealed class RequestTraces(ActivitySource source)
             if (!trace.BeginsHere)
                 links.Add(new(trace.Context));
         }
+    }
+
+    private bool TryAdd(RequestId request, ActivityContext trace, Instant at)
+    {
+        if (TryGet(request, out _))
+            return true;
+        if (!_limiter.TryAdmit(ref trace, at))
+            return false;
+        if (_traces.Count == MaxCount)
+            _traces.RemoveAt(0);
+        _traces.Add(request, new(trace, at));
+        return true;
     }
 }

@@ -116,6 +116,7 @@ public sealed class ReplicaObserverTests : IDisposable
             var n = proposal.Sequence.Value;
             var request = new Arrival(Input.Of(Batch.Requests[0]), default, new(n), -1);
             observer.OnStepping(request);
+            observer.OnPerforming(new(n), Effect.Order(Batch.Requests[0]));
             Assert.True(observer.OnPerforming(new(n), Effect.Broadcast(proposal)) == default);
             observer.OnStepping(new(Input.Of(proposal), default, new(n)));
             observer.OnReported(Event(ProtocolEventKind.PrePrepared, n), new(n));
@@ -228,9 +229,7 @@ public sealed class ReplicaObserverTests : IDisposable
             .ToArray();
         var traces = requests.Select(static _ => ActivityTraceId.CreateRandom()).ToArray();
         for (var i = 0; i < 3; i++)
-            waiting.OnArrived(
-                new(Input.Of(requests[i]), i == 1 ? default : ObservedReplica.NewTraceParent(traces[i]), new(i))
-            );
+            waiting.OnArrived(requests[i].Id, i == 1 ? default : ObservedReplica.NewTraceParent(traces[i]), new(i));
 
         var batch = new Batch(new(1), [.. requests], default, default);
         var sent = LeaderSpans.OnProposed(new(new(0), new(1), batch, ObservedReplica.Id), waiting, new(10));
@@ -255,10 +254,10 @@ public sealed class ReplicaObserverTests : IDisposable
         var parent = ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom());
 
         foreach (var request in requests.AsSpan(0, 500))
-            traces.OnArrived(new(Input.Of(request), parent, new(1_000_000 + request.Id.Number)));
+            traces.OnArrived(request.Id, parent, new(1_000_000 + request.Id.Number));
         Assert.Equal(TraceSampling.MaxPerSecond, traces.Count);
         foreach (var request in requests.AsSpan(500))
-            traces.OnArrived(new(Input.Of(request), parent, new(1_000_000 * request.Id.Number)));
+            traces.OnArrived(request.Id, parent, new(1_000_000 * request.Id.Number));
 
         Assert.Equal(256, traces.Count);
         Assert.Equal((false, true), (traces.TryGet(requests[0].Id, out _), traces.TryGet(requests[^1].Id, out _)));
@@ -266,20 +265,22 @@ public sealed class ReplicaObserverTests : IDisposable
         Assert.Equal(0, traces.Count);
     }
 
-    /// <summary>Each request is sampled once, where it enters the cluster.</summary>
     [Theory]
-    [InlineData(IncomingEnvelope.FromClients, false, 1)]
-    [InlineData(IncomingEnvelope.FromClients, true, 0)]
-    [InlineData(2, false, 0)]
-    public void Only_a_request_that_nobody_has_sampled_may_begin_a_trace(int origin, bool wasDropped, int begun)
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Only_the_primary_samples_a_request_and_only_if_nobody_has(bool wasDropped)
     {
         TraceSampling.Ratio = 1;
-        var traces = new RequestTraces(PbftTelemetry.SourceOf(ObservedReplica.Id));
-        var request = new Request(new(new(7), new(1), 1), [], default);
+        var (observer, request) = (_replica.Observer, Batch.Requests[0]);
+        var trace = wasDropped ? TraceSampling.NotSampled : default;
 
-        traces.OnArrived(new(Input.Of(request), wasDropped ? TraceSampling.NotSampled : default, new(1), origin));
+        observer.OnStepping(new(Input.Of(request), trace, new(1), IncomingEnvelope.FromClients));
 
-        Assert.Equal(begun, traces.Count);
+        Assert.Equal(trace, observer.OnPerforming(new(2), Effect.Relay(new(0), request)));
+        Assert.Empty(_replica.Spans);
+        observer.OnPerforming(new(3), Effect.Order(request));
+        observer.OnPerforming(new(4), Effect.Broadcast(new PrePrepare(new(0), new(1), Batch, ObservedReplica.Id)));
+        Assert.Equal(wasDropped ? 0 : 1, _replica.Spans.Count);
     }
 
     [Fact]
@@ -289,11 +290,12 @@ public sealed class ReplicaObserverTests : IDisposable
         var traces = new RequestTraces(PbftTelemetry.SourceOf(ObservedReplica.Id));
 
         for (var i = 1; i <= 500; i++)
-        {
-            var trace = i == 500 ? ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()) : default;
-            var request = new Request(new(new(7), new(1), i), [], default);
-            traces.OnArrived(new(Input.Of(request), trace, new(1), IncomingEnvelope.FromClients));
-        }
+            traces.OnOrder(new(new(7), new(1), i), new(1));
+        traces.OnArrived(
+            new(new(8), new(1), 1),
+            ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom()),
+            new(1)
+        );
 
         Assert.Equal(TraceSampling.MaxPerSecond + 1, traces.Count);
     }
