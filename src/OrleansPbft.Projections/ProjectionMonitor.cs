@@ -13,6 +13,7 @@ internal sealed class ProjectionMonitor : IDisposable
     private const int MaxGoals = 1000;
 
     private readonly Meter _meter;
+    private readonly Counter<long> _changes;
     private readonly KeyValuePair<string, object?> _tag;
     private readonly TimeProvider _time;
     private readonly Lock _gate = new(); // guards all further fields
@@ -20,7 +21,6 @@ internal sealed class ProjectionMonitor : IDisposable
     private long? _currentAt; // a timestamp; null while the projection waits at the end of the feed
     private bool _isComplete;
     private long _refusedRows;
-    private long _changes; // atomic
 
     /// <param name="scope">The projection, by which a listener can tell the meters of one process apart.</param>
     public ProjectionMonitor(string name, object scope, TimeProvider time)
@@ -29,15 +29,14 @@ internal sealed class ProjectionMonitor : IDisposable
         _currentAt = time.GetTimestamp();
         _tag = new("pbft.projection", name);
         _meter = new(new MeterOptions("OrleansPbft") { Scope = scope });
-        _meter.CreateObservableCounter(
-            "pbft.projection.changes",
-            () => new Measurement<long>(Interlocked.Read(ref _changes), _tag),
-            "{change}",
-            "Values applied or set aside."
-        );
+        _changes = _meter.CreateCounter<long>("pbft.projection.changes", "{change}", "Values applied or set aside.");
         _meter.CreateObservableGauge(
             "pbft.projection.lag",
-            () => new Measurement<double>(Read().Lag.TotalSeconds, _tag),
+            () =>
+            {
+                OnApplied(0); // whenever an exporter collects, so that the counter begins at 0 for it
+                return new Measurement<double>(Read().Lag.TotalSeconds, _tag);
+            },
             "s",
             "How far the tables are behind the grains."
         );
@@ -49,7 +48,7 @@ internal sealed class ProjectionMonitor : IDisposable
         );
     }
 
-    public void OnApplied(int changes) => Interlocked.Add(ref _changes, changes);
+    public void OnApplied(int changes) => _changes.Add(changes, _tag);
 
     /// <summary>Notes where the change feed ends now.</summary>
     public void OnBehind(EventPosition latest)

@@ -6,28 +6,35 @@ namespace OrleansPbft.Security;
 
 /// <summary>A counter whose series can begin at 0, with up to two tags. Thread-safe.</summary>
 /// <remarks>
-/// Prometheus computes an increase from two samples, so it misses the event with which a series begins. Adding 0 to a
-/// <see cref="Counter{T}"/> would reach only the exporters that listen at that moment. So this class keeps the sums,
-/// and each exporter reads all of them on demand.
+/// Prometheus computes an increase from two samples, so it misses the event with which a series begins. Adding 0 once
+/// would reach only the exporters that listen at that moment. So an observable instrument, which reports nothing itself,
+/// adds 0 whenever an exporter collects. The counter itself must not be observable: of equal series from two silos in
+/// one process, an exporter would keep only one.
 /// </remarks>
 internal sealed class TaggedCounter
 {
-    private readonly ConcurrentDictionary<(object?, object?), Series> _series = new();
+    /// <summary>The name of the instrument that adds the zeros.</summary>
+    public const string Trigger = "pbft.collection";
+
+    private readonly ConcurrentDictionary<(object?, object?), (Tag First, Tag Second)> _declared = new();
+    private readonly Counter<long>? _counter;
+    private readonly UpDownCounter<long>? _upDownCounter;
 
     /// <summary>Publishes a counter. Its owner must then declare the series that it knows.</summary>
     /// <param name="isUpDown">True if the sum can also fall.</param>
     public TaggedCounter(Meter meter, string name, string unit, string description, bool isUpDown = false)
     {
         if (isUpDown)
-            meter.CreateObservableUpDownCounter(name, Read, unit, description);
+            _upDownCounter = meter.CreateUpDownCounter<long>(name, unit, description);
         else
-            meter.CreateObservableCounter(name, Read, unit, description);
+            _counter = meter.CreateCounter<long>(name, unit, description);
+        meter.CreateObservableGauge(Trigger, AddZeros, description: "Has no values. Makes the counters begin at 0.");
     }
 
     /// <summary>Makes a series visible before its first event. A series that exists keeps its sum.</summary>
     public TaggedCounter Declare(Tag first = default, Tag second = default)
     {
-        Add(0, first, second);
+        _declared[(first.Value, second.Value)] = (first, second);
         return this;
     }
 
@@ -40,24 +47,25 @@ internal sealed class TaggedCounter
         return this;
     }
 
-    /// <summary>Adds to a series. Only its first use allocates, unless the caller boxes a value.</summary>
+    /// <summary>Adds to a series. This does not allocate, unless the caller boxes a value.</summary>
     public void Add(long amount, Tag first = default, Tag second = default)
     {
-        var series = _series.GetOrAdd(
-            (first.Value, second.Value),
-            static (_, tags) => new(tags.first, tags.second),
-            (first, second)
-        );
-        Interlocked.Add(ref series.Sum, amount);
+        ReadOnlySpan<Tag> tags = [first, second];
+        tags = tags[
+            ..(
+                first.Key is null ? 0
+                : second.Key is null ? 1
+                : 2
+            )
+        ];
+        _counter?.Add(amount, tags);
+        _upDownCounter?.Add(amount, tags);
     }
 
-    private IEnumerable<Measurement<long>> Read() =>
-        _series.Values.Select(static series => new Measurement<long>(Interlocked.Read(ref series.Sum), series.Tags));
-
-    private sealed class Series(Tag first, Tag second)
+    private IEnumerable<Measurement<long>> AddZeros()
     {
-        public long Sum;
-
-        public Tag[] Tags { get; } = Array.FindAll([first, second], static tag => tag.Key is not null);
+        foreach (var (first, second) in _declared.Values)
+            Add(0, first, second);
+        return [];
     }
 }

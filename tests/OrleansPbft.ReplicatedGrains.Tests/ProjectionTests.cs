@@ -476,17 +476,20 @@ public sealed class ProjectionTests : IAsyncDisposable
         using var listener = new MeterListener();
         listener.InstrumentPublished = (instrument, _) =>
         {
-            if (instrument.Meter.Scope == projection && instrument.Name == $"pbft.projection.{name}")
+            if (instrument.Meter.Scope == projection)
                 listener.EnableMeasurementEvents(instrument);
         };
-        listener.SetMeasurementEventCallback<long>((_, value, _, _) => measured = value);
-        listener.SetMeasurementEventCallback<double>((_, value, _, _) => measured = value);
+        listener.SetMeasurementEventCallback<long>((instrument, value, _, _) => Record(instrument, value));
+        listener.SetMeasurementEventCallback<double>((instrument, value, _, _) => Record(instrument, value));
         listener.Start();
         await HostTests.EventuallyAsync(() =>
         {
             listener.RecordObservableInstruments();
             return Task.FromResult(measured == expected);
         });
+
+        void Record(Instrument instrument, double value) =>
+            measured = instrument.Name == $"pbft.projection.{name}" ? value : measured;
     }
 
     private IProjectedGrain GrainOf(string key) => _rig.GrainOf(key);

@@ -36,10 +36,7 @@ internal sealed class ProbedSilo(
     {
         _listener.InstrumentPublished = static (instrument, listener) =>
         {
-            if (
-                instrument is ObservableCounter<long>
-                && instrument.Name.Split('.') is ["pbft", "client_port" or "envelopes", ..]
-            )
+            if (instrument is Counter<long> && instrument.Name.Split('.') is ["pbft", "client_port" or "envelopes", ..])
                 listener.EnableMeasurementEvents(instrument);
         };
         _listener.SetMeasurementEventCallback<long>(
@@ -68,13 +65,6 @@ internal sealed class ProbedSilo(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     public void Dispose() => _listener.Dispose();
-
-    private long ReadCounter(string name)
-    {
-        _metrics.Clear();
-        _listener.RecordObservableInstruments();
-        return _metrics.GetValueOrDefault(name);
-    }
 
     /// <summary>True if the replicas have agreed on their program, this replica has a quorum, and no flood is still pending.</summary>
     public bool IsReady() =>
@@ -116,7 +106,7 @@ internal sealed class ProbedSilo(
     public long Count(string what) =>
         Enum.TryParse<MessageKind>(what, out var kind)
             ? Volatile.Read(ref _extraMessages[(int)kind])
-            : ReadCounter(what);
+            : _metrics.GetValueOrDefault(what);
 
     /// <summary>Starts the named attack, or stops attacking if there is no name. Returns whether the silo attacks now.</summary>
     public bool SetAttack(string? name)

@@ -61,14 +61,6 @@ public sealed partial class TelemetryPageTests
             Array.ConvertAll(Captures(CodeSpan(), cells[3]), static label => label.Replace('.', '_'))
         );
 
-    /// <summary>Other instruments lose what they count before an exporter listens, and so cannot show it a 0.</summary>
-    [Fact]
-    public void Each_counter_keeps_its_own_sums() =>
-        Assert.All(
-            Instruments().Where(static instrument => KindOf(instrument) is "counter" or "up-down counter"),
-            static counter => Assert.True(counter.IsObservable, $"{counter.Name} must be a {nameof(TaggedCounter)}.")
-        );
-
     [Fact]
     public void The_page_lists_exactly_the_spans_that_exist()
     {
@@ -186,7 +178,7 @@ public sealed partial class TelemetryPageTests
         instrument.GetType().Name switch
         {
             "Counter`1" or "ObservableCounter`1" => "counter",
-            "UpDownCounter`1" or "ObservableUpDownCounter`1" => "up-down counter",
+            "UpDownCounter`1" => "up-down counter",
             "Histogram`1" => "histogram",
             "ObservableGauge`1" => "gauge",
             var other => other,
@@ -201,7 +193,7 @@ public sealed partial class TelemetryPageTests
         {
             InstrumentPublished = (instrument, _) =>
             {
-                if (instrument.Meter.Name == PbftTelemetry.Name)
+                if (instrument is { Meter.Name: PbftTelemetry.Name, Name: not TaggedCounter.Trigger })
                     found.TryAdd(instrument.Name, instrument);
             },
         };

@@ -88,8 +88,8 @@ public sealed class MaintenanceTraceTests : IDisposable
         );
         var order = Assert.Single(Others("order"));
         Assert.Equal((client.TraceId, 1), (order.TraceId, (int)order.GetTagItem("pbft.replica")!));
-        Assert.True(suspicions.ReadSum() >= 2);
-        Assert.True(viewChanges.ReadSum() >= 3);
+        Assert.True(suspicions.GetMeasurementSnapshot().EvaluateAsCounter() >= 2);
+        Assert.True(viewChanges.GetMeasurementSnapshot().EvaluateAsCounter() >= 3);
     }
 
     [Fact]

@@ -8,6 +8,7 @@ using Microsoft.Extensions.Options;
 using OpenTelemetry.Exporter;
 using OrleansPbft.Admin.Tests;
 using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Storage;
@@ -86,6 +87,22 @@ public sealed class MonitoringTests : IAsyncDisposable
             )
         );
         Assert.DoesNotContain("\"None\"", metrics, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task The_counters_of_two_silos_in_one_process_add_up()
+    {
+        await StartAsync(AnyPort, static silo => silo.AddPbftLocalCluster());
+        using var first = new ReplicaMetrics();
+        using var second = new ReplicaMetrics();
+
+        first.OnDeferred(replica: 0, requests: 50);
+        second.OnDeferred(replica: 0, requests: 5);
+
+        Assert.Matches(
+            """\npbft_requests_deferred_total\{.*pbft_replica="0".*\} 55\b""",
+            await _http.GetStringAsync("/metrics", Cancelled)
+        );
     }
 
     [Fact]

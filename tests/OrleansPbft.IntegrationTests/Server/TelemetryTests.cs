@@ -165,7 +165,7 @@ public sealed class TelemetryTests
 
         await client.SubmitAsync([1]);
         client.SendTo(0, new byte[] { 1, 2, 3 });
-        await Poll.UntilAsync(() => rejected.ReadSum() > 0);
+        await Poll.UntilAsync(() => OfReplica(rejected).Sum() > 0);
 
         Assert.Equal(1, Gauge("pbft.last_executed"));
         Assert.Equal(0, Gauge("pbft.view"));
@@ -175,7 +175,7 @@ public sealed class TelemetryTests
         Assert.Equal(0, Gauge("pbft.queue.depth"));
         Assert.Equal([1], OfReplica(batches));
         Assert.Equal(4, OfReplica(phases).Length);
-        Assert.Equal(1, rejected.ReadSum(static series => series.Tags["pbft.replica"] is 0));
+        Assert.Equal(1, OfReplica(rejected).Sum());
 
         long Gauge(string name)
         {

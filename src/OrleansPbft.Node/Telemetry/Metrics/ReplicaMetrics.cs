@@ -32,8 +32,8 @@ internal sealed record ReplicaGauges(
 );
 
 /// <summary>
-/// All metrics of the replicas of one process (docs/reference/telemetry.md). A histogram or a gauge that nobody listens to
-/// costs nothing.
+/// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs
+/// nothing.
 /// </summary>
 internal sealed class ReplicaMetrics : IDisposable
 {

@@ -4,7 +4,6 @@ using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security.Tests;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.Telemetry;
 
@@ -141,7 +140,7 @@ public sealed class GrainCallTests : IDisposable
         Report(ProtocolEventKind.OutcomesDiffer, Second, new("B/b.Bad", "a difference"));
         Report(failure, 11 * Second, new("B/b.Bad", null));
 
-        Assert.Equal(101, problems.ReadSum());
+        Assert.Equal(101, problems.GetMeasurementSnapshot().EvaluateAsCounter());
         Assert.Equal(5, _replica.Logged.Length);
         var events = _replica.History.NewestEvents(200);
         Assert.Contains($"{verb} B/b.Bad at n 1", events[0].Text, StringComparison.Ordinal);

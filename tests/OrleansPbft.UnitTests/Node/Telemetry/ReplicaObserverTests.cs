@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.Telemetry;
 
@@ -34,7 +33,7 @@ public sealed class ReplicaObserverTests : IDisposable
 
         _replica.ReportEvent(ProtocolEventKind.Deferred, at: 1, amount: 5);
 
-        Assert.Equal(5, deferred.ReadSum());
+        Assert.Equal(5, deferred.GetMeasurementSnapshot().EvaluateAsCounter());
     }
 
     /// <summary>

@@ -32,18 +32,35 @@ internal sealed class CountedMeasurements(IMeterFactory scope) : IDisposable
         name => new MetricCollector<long>(scope, "OrleansPbft", name)
     );
 
-    public long this[string key] =>
-        _collectors[key.Split('/')[0]]
-            .ReadSum(series =>
-                series.Tags.Values.Select(static value => $"{value}").SequenceEqual(key.Split('/')[1..])
-            );
+    public long this[string key] => SumOf(CollectorOf(key).GetMeasurementSnapshot(), key);
 
     /// <summary>Waits until the counter has at least this sum.</summary>
-    public Task Reach(string key, long sum) => Poll.UntilAsync(() => this[key] >= sum, $"{key} reaches {sum}");
+    public async Task Reach(string key, long sum)
+    {
+        using var limit = new CancellationTokenSource(SafetyNet.Limit);
+        var collector = CollectorOf(key);
+        var measurements = collector.GetMeasurementSnapshot();
+        while (SumOf(measurements, key) < sum)
+        {
+            await collector.WaitForMeasurementsAsync(measurements.Count + 1, limit.Token);
+            await Task.Yield(); // leaves the thread that recorded the measurement, so as not to block it
+            measurements = collector.GetMeasurementSnapshot();
+        }
+    }
 
     public void Dispose()
     {
         foreach (var collector in _collectors.Values)
             collector.Dispose();
     }
+
+    private static long SumOf(IEnumerable<CollectedMeasurement<long>> measurements, string key)
+    {
+        var tags = key.Split('/')[1..];
+        return measurements
+            .Where(measurement => measurement.Tags.Values.Select(static value => $"{value}").SequenceEqual(tags))
+            .Sum(static measurement => measurement.Value);
+    }
+
+    private MetricCollector<long> CollectorOf(string key) => _collectors[key.Split('/')[0]];
 }
