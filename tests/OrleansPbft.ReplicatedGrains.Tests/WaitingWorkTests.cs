@@ -1,4 +1,5 @@
 using System.Text.Json;
+using System.Text.Json.Nodes;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
 using OrleansPbft.Testing;
@@ -24,7 +25,7 @@ public sealed class WaitingWorkTests
 
         Assert.Equal(
             """
-            {"$fields":{"sent":1},"$waiting":{"reminders":[
+            {"$fields":{"sent":1,"note":""},"$waiting":{"reminders":[
             {"name":"audit","due":"2026-01-01T12:01:30+00:00","period":"01:00:00","failures":0},
             {"name":"cut-off","due":"2026-01-01T12:01:00+00:00","period":null,"failures":0}],
             "oneWayCalls":[{"method":"Planner.Receive","due":"2026-01-01T12:00:00+00:00"}],"hasMore":false}}
@@ -36,7 +37,7 @@ public sealed class WaitingWorkTests
         _grains.Time += TimeSpan.FromMinutes(1);
         _grains.RunReminders();
 
-        Assert.Equal("""{"$fields":{"sent":1}}""", $"{await ReadAsync()}");
+        Assert.Equal("""{"$fields":{"sent":1,"note":""}}""", $"{await ReadAsync()}");
     }
 
     [Fact]
@@ -87,6 +88,25 @@ public sealed class WaitingWorkTests
         Assert.Equal($"{state}", $"{replica.Service.CopyRecord(new(nameof(Planner), "a")).Inspect(read)}");
     }
 
+    [Theory]
+    [InlineData(30_000, 20, false)]
+    [InlineData(15_000, 10, true)]
+    [InlineData(200, 0, true)]
+    [InlineData(0, null, null)]
+    public async Task The_work_gets_only_the_room_that_the_state_leaves(int room, int? shown, bool? hasMore)
+    {
+        var note = new string('x', new ProtocolOptions { Cluster = new(4) }.MaxResultDataBytes - 50 - room);
+        await Grain.Note(note);
+        for (var i = 0; i < 20; i++)
+            await Grain.Remind($"{i}".PadRight(200, '\u2028'), seconds: 60, period: 0);
+
+        var state = JsonNode.Parse($"{await ReadAsync()}")!;
+
+        Assert.Equal(note, (string?)state["$fields"]!["note"]);
+        Assert.Equal(shown, state["$waiting"]?["reminders"]!.AsArray().Count);
+        Assert.Equal(hasMore, (bool?)state["$waiting"]?["hasMore"]);
+    }
+
     private Task<JsonElement?> ReadAsync() =>
         _grains.GetStateAsync<IPlanner>("a", TestContext.Current.CancellationToken);
 }
@@ -96,6 +116,8 @@ public interface IPlanner : IReplicatedGrain, IGrainWithStringKey
     Task Remind(string name, int seconds, int period);
 
     Task Cancel(string name);
+
+    Task Note(string text);
 
     Task Send(int calls, int chars);
 
@@ -107,6 +129,9 @@ public interface IPlanner : IReplicatedGrain, IGrainWithStringKey
 public sealed class Planner : ReplicatedGrain, IPlanner, IRemindable
 {
     private int _sent;
+    private string _note = "";
+
+    public Task Note(string text) => Task.FromResult(_note = text);
 
     public Task Remind(string name, int seconds, int period) =>
         RegisterOrUpdateReminder(

@@ -260,8 +260,12 @@ internal sealed class BuiltInCalls(GrainTransaction transaction, int maxResultBy
         var path = PathIn(call, grain);
         var stored = transaction.State.FindBytes(path.ToString());
         var work = new Reminders(transaction.State).FindWorkOf(path);
-        return stored is null && work is null
-            ? Write<object?>(null)
-            : new StateView(transaction, call.Call).ToJson(grain, path, stored, work);
+        if (stored is null && work is null)
+            return Write<object?>(null);
+        var state = new StateView(transaction, call.Call).ToJson(grain, path, stored);
+        var reserved = transaction.Relay is null
+            ? 0
+            : SignedOutcome.Returned([]).Length + SignedOutcome.RepetitionBytes;
+        return work?.AddTo(state, transaction.Caller is null ? int.MaxValue : maxResultBytes - reserved) ?? state;
     }
 }

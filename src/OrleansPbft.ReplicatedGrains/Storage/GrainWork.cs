@@ -11,11 +11,31 @@ internal sealed record GrainWork(List<WaitingReminder> Reminders, List<WaitingCa
     /// <summary>Its name beside the grain's states. It is never stored.</summary>
     public const string Member = "$waiting";
 
-    /// <summary>The longest list. The work shares one result with the state, so it must leave room for that.</summary>
+    /// <summary>The longest list.</summary>
     public const int MaxItems = 20;
 
     /// <summary>The most stored bytes that are decoded for one list. The arguments of one call can fill a batch.</summary>
     public const int MaxBytes = 256 << 10;
+
+    /// <summary>
+    /// Adds the work to a state's JSON object. It halves the lists until the result fits, and adds nothing if even empty
+    /// lists do not fit.
+    /// </summary>
+    public byte[] AddTo(byte[] state, int maxBytes)
+    {
+        var record = GrainRecord.Join([(Member, StoredRecords.Encode(this))]);
+        var own = ValueWriter.ConvertToJson(record, dropsLabels: true, "The waiting work");
+        byte[] both = "{}"u8.SequenceEqual(state) ? own : [.. state[..^1], (byte)',', .. own[1..]];
+        if (both.Length <= maxBytes)
+            return both;
+        return Reminders is [] && OneWayCalls is []
+            ? state
+            : new GrainWork(
+                Reminders[..(Reminders.Count / 2)],
+                OneWayCalls[..(OneWayCalls.Count / 2)],
+                HasMore: true
+            ).AddTo(state, maxBytes);
+    }
 }
 
 /// <param name="Period">Null for a single tick.</param>

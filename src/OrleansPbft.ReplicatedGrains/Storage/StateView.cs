@@ -30,8 +30,8 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     private ServiceState? _emptyState; // shared by the probes until a grain's constructor may have written to it
     private long _steps; // of the conversions for one result
 
-    /// <summary>Converts a grain's record to JSON, with only the count of each collection, and adds its waiting work.</summary>
-    public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte>? stored, GrainWork? work = null)
+    /// <summary>Converts a grain's record to JSON, with only the count of each collection.</summary>
+    public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte>? stored)
     {
         transaction.Announce(path, call);
         transaction.UseSchema(grain);
@@ -54,8 +54,6 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         }
 
         ChargeReader();
-        if (work is not null)
-            members.Add((GrainWork.Member, StoredRecords.Encode(work)));
         return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
     }
 
