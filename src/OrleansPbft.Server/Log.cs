@@ -17,7 +17,7 @@ internal static partial class Log
     [LoggerMessage(
         1410,
         LogLevel.Warning,
-        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits. {Suppressed} earlier failures of this handler were not logged."
+        "Attempt {Attempt} of the request {Request} {Id} of the outbox has failed. It is retried while it waits.{Suppressed}"
     )]
     public static partial void OutboxAttemptFailed(
         this ILogger log,
@@ -25,7 +25,7 @@ internal static partial class Log
         string request,
         Guid id,
         int attempt,
-        long suppressed
+        string suppressed
     );
 
     [LoggerMessage(
@@ -93,12 +93,8 @@ internal static partial class Log
     )]
     public static partial void PollFailed(this ILogger log, string reason);
 
-    [LoggerMessage(
-        1206,
-        LogLevel.Warning,
-        "{Operation} failed, and has changed nothing. Reports of failures left out since the last one: {Suppressed}"
-    )]
-    public static partial void OperationFailed(this ILogger log, string operation, long suppressed, Exception reason);
+    [LoggerMessage(1206, LogLevel.Warning, "{Operation} failed, and has changed nothing.{Suppressed}")]
+    public static partial void OperationFailed(this ILogger log, string operation, string suppressed, Exception reason);
 
     [LoggerMessage(1207, LogLevel.Warning, "{Operation} failed with {Type}, which cannot be logged")]
     public static partial void FailureNotLogged(this ILogger log, string operation, string type);

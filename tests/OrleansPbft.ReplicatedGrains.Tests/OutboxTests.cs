@@ -282,7 +282,7 @@ public sealed class OutboxTests
         await ada.AskMany(First, 100); // the silo has no handler
 
         await HostTests.EventuallyAsync(() =>
-            Task.FromResult(log.CountOf("earlier failures") > log.CountOf(" 0 earlier failures"))
+            Task.FromResult(log.CountOf("while it waits. Similar entries left out: ") > 0)
         );
         await silo.StopAsync(Cancelled);
     }

@@ -163,7 +163,7 @@ public sealed class TransactionTests
 
         for (var i = 0; i < 50; i++)
             failures.Report($"EscapingGrain/{i}.Add", new FormatException());
-        Assert.Equal(1, log.CountOf("failed"));
+        Assert.Equal((1, 0), (log.CountOf("failed"), log.CountOf("left out")));
         for (var i = 0; i < 50; i++)
             failures.Report($"EscapingGrain/a.Method{i}", new FormatException());
         Assert.Equal(FailureLog.MaxPerPeriod, log.CountOf("failed"));
@@ -172,10 +172,36 @@ public sealed class TransactionTests
 
         Assert.Equal(
             1,
-            log.CountOf(
-                "EscapingGrain/a.Add failed, and has changed nothing. Reports of failures left out since the last one: 41"
-            )
+            log.CountOf("EscapingGrain/a.Add failed, and has changed nothing. Similar entries left out: 41.")
         );
+    }
+
+    [Fact]
+    public async Task The_failure_that_is_logged_is_the_one_that_the_grain_threw_with_its_cause()
+    {
+        var grains = Tester();
+
+        await Assert.ThrowsAsync<ArgumentException>(() =>
+            grains.GetGrain<IEscapingGrain>("a").Escape("calls a wrapper")
+        );
+
+        var logged = Assert.IsType<ArgumentException>(grains.LastFailure);
+        Assert.Contains("EscapingGrain.Escape", logged.StackTrace, StringComparison.Ordinal);
+        Assert.IsType<FormatException>(logged.InnerException);
+    }
+
+    [Fact]
+    public async Task A_chain_of_exceptions_that_would_overflow_the_stack_is_logged_in_part()
+    {
+        using var log = new CapturedLog();
+        using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
+        Exception failure = new FormatException("root");
+        for (var i = 0; i < 100_000; i++)
+            failure = new TimeoutException("wrapped", failure);
+
+        new FailureLog(new ManualTime(), factory.CreateLogger<FailureLog>()).Report("EscapingGrain/a.Add", failure);
+
+        Assert.Equal(32, (await log.LineAsync("root")).Split("wrapped").Length);
     }
 
     private static ReplicatedGrainTester Tester() => new(typeof(EscapingGrain));
@@ -219,6 +245,10 @@ public sealed class TransactionTests
             State.Cents -= 100;
             if (how == "has a bug")
                 State.Cents = int.Parse(how, System.Globalization.CultureInfo.InvariantCulture);
+            if (how == "calls a wrapper")
+                await GrainFactory.GetGrain<IEscapingGrain>("b").Escape("wraps");
+            if (how == "wraps")
+                throw new ArgumentException("outer", new FormatException("inner"));
             if (how == "names a nested call")
                 await GrainFactory.GetGrain<IEscapingGrain>("b").WithCallId("a").Add(1);
             if (how == "uses a client")

@@ -12,6 +12,10 @@ internal sealed class LogLimiter(long ticksPerSecond)
     private readonly TokenBucket _tokens = new(Burst, EntriesPerSecond, ticksPerSecond);
     private long _suppressed;
 
+    /// <summary>The sentence that ends an entry, with a space before it; empty if no entry was left out.</summary>
+    public static string Describe(long suppressed) =>
+        suppressed == 0 ? "" : $" Similar entries left out: {suppressed}.";
+
     /// <summary>Returns true if an entry may be written now.</summary>
     /// <param name="suppressed">How many entries were left out since the last entry that was written.</param>
     public bool TryAdmit(long now, out long suppressed)

@@ -100,13 +100,13 @@ internal static partial class ProtocolLog
     );
 
     /// <summary>Logs a grain call that the replicas did not all compute alike.</summary>
-    /// <param name="suppressed">How many such problems were left out since the last entry.</param>
+    /// <param name="suppressed">Says how many such problems were left out since the last entry.</param>
     public static void Write(
         this ILogger log,
         ReplicaId replica,
         in ProtocolEvent what,
         CallProblemDocument problem,
-        long suppressed
+        string suppressed
     )
     {
         switch (what.Kind)
@@ -132,27 +132,27 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2080,
         LogLevel.Warning,
-        "{Replica} sees no agreement on {Call} at {Sequence}, so the call failed without effect. Similar entries left out: {Suppressed}"
+        "{Replica} sees no agreement on {Call} at {Sequence}, so the call failed without effect.{Suppressed}"
     )]
     private static partial void NotAgreed(
         this ILogger log,
         ReplicaId replica,
         string call,
         SequenceNumber sequence,
-        long suppressed
+        string suppressed
     );
 
     [LoggerMessage(
         2084,
         LogLevel.Warning,
-        "{Replica} sees that too few replicas could finish {Call} at {Sequence}, so the call failed without effect. Similar entries left out: {Suppressed}"
+        "{Replica} sees that too few replicas could finish {Call} at {Sequence}, so the call failed without effect.{Suppressed}"
     )]
     private static partial void NotFinished(
         this ILogger log,
         ReplicaId replica,
         string call,
         SequenceNumber sequence,
-        long suppressed
+        string suppressed
     );
 
     [LoggerMessage(2081, LogLevel.Warning, "{Replica} compared the outcomes of {Call} at {Sequence}: {Cause}")]
@@ -167,7 +167,7 @@ internal static partial class ProtocolLog
     [LoggerMessage(
         2082,
         LogLevel.Warning,
-        "{Replica} was outvoted on {Call} at {Sequence}, and applied the agreed outcome: {Cause}. Similar entries left out: {Suppressed}"
+        "{Replica} was outvoted on {Call} at {Sequence}, and applied the agreed outcome: {Cause}.{Suppressed}"
     )]
     private static partial void Outvoted(
         this ILogger log,
@@ -175,20 +175,16 @@ internal static partial class ProtocolLog
         string call,
         SequenceNumber sequence,
         string? cause,
-        long suppressed
+        string suppressed
     );
 
-    [LoggerMessage(
-        2083,
-        LogLevel.Warning,
-        "{Replica} could not finish {Call}: {Cause} Similar entries left out: {Suppressed}"
-    )]
+    [LoggerMessage(2083, LogLevel.Warning, "{Replica} could not finish {Call}: {Cause}{Suppressed}")]
     private static partial void CallAbandoned(
         this ILogger log,
         ReplicaId replica,
         string call,
         string? cause,
-        long suppressed
+        string suppressed
     );
 
     [LoggerMessage(2003, LogLevel.Information, "{Replica} fetches the state at {Sequence} from its peers")]

@@ -18,6 +18,7 @@ internal static class GrainFailure
 
     private static readonly ConditionalWeakTable<Type, FieldsCodec> Fields = [];
     private static readonly ConditionalWeakTable<Type, string> NamedTuples = [];
+    private static readonly ConditionalWeakTable<Exception, Exception> Originals = []; // by copy
     private static readonly ConstructorInfo Initialize = typeof(Exception).GetConstructor([
         typeof(string),
         typeof(Exception),
@@ -34,10 +35,14 @@ internal static class GrainFailure
     /// shares those objects, because nothing of the activation that has thrown is saved.
     /// </remarks>
     /// <returns>The copy, with the original as its inner exception.</returns>
-    public static Exception Copy(Exception original, string message) =>
-        CanRebuild(original)
+    public static Exception Copy(Exception original, string message)
+    {
+        var copy = CanRebuild(original)
             ? Create(original, ParameterOf(original), message, inner: original)
             : new OperationRejectedException(message, original);
+        Originals.Add(copy, OriginalOf(original));
+        return copy;
+    }
 
     /// <summary>
     /// Encodes the exception of a call as the rejection that the client receives. The exception's message must be equal
@@ -48,10 +53,7 @@ internal static class GrainFailure
         try
         {
             var message = WithoutSeparator(failure.Message) + suffix + Describe(failure);
-            var cause = failure;
-            while (cause.InnerException is { } inner)
-                cause = inner;
-            return cause == failure ? new(message) : new(message, cause);
+            return failure.InnerException is null ? new(message) : new(message, OriginalOf(failure));
         }
         // An overridden member of the exception has thrown.
         catch (Exception another) when (!ReplicatedState.IsOfThisMachine(another))
@@ -142,6 +144,10 @@ internal static class GrainFailure
             return exception;
         }
     }
+
+    /// <summary>The exception that was thrown, before each call on its way out made a <see cref="Copy"/>.</summary>
+    private static Exception OriginalOf(Exception failure) =>
+        Originals.TryGetValue(failure, out var original) ? original : failure;
 
     /// <summary>False for the exceptions that compose their messages from private fields of .NET.</summary>
     private static bool CanRebuild(Exception failure) =>

@@ -5,7 +5,7 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Writes each entry of the log as one line, with an indented line for each frame and each inner exception.</summary>
+/// <summary>Writes each entry of the log as one line, with an indented line for each exception and each frame.</summary>
 /// <remarks>
 /// Messages and exceptions quote text from peers, clients and certificates. This formatter escapes it, so that it can
 /// neither control the terminal nor begin a line.
@@ -32,7 +32,7 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
             $"{DateTimeOffset.Now:HH:mm:ss} {level}: {logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)}";
 
         // The logger reuses its writer. So write nothing until all members of the exceptions have returned.
-        string[] lines = logEntry.Exception is { } failure ? [.. LinesOf(head, failure)] : [head];
+        string[] lines = logEntry.Exception is { } failure ? [head, .. LinesOf(failure)] : [head];
         foreach (var line in lines)
             textWriter.WriteLine(TerminalWriter.EscapeLine(line.TrimEnd()));
     }
@@ -41,7 +41,7 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
     /// Only the frames that the runtime has recorded get lines of their own. An exception's <c>StackTrace</c> can be
     /// overridden, or come from another process. What it adds to those frames stays in the line of the message.
     /// </remarks>
-    private static IEnumerable<string> LinesOf(string head, Exception failure)
+    private static IEnumerable<string> LinesOf(Exception failure)
     {
         var frames = new StackTrace(failure, fNeedFileInfo: true).ToString().TrimEnd();
         var claimed = failure.StackTrace ?? "";
@@ -52,11 +52,11 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
             : [];
         return
         [
-            $"{head} {failure.GetType()}: {failure.Message} {added}",
+            $" ---> {failure.GetType()}: {failure.Message} {added}",
             .. frames
                 .Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries)
                 .Select(static frame => $"   {frame.Trim()}"),
-            .. causes.SelectMany(static cause => LinesOf(" --->", cause)),
+            .. causes.SelectMany(LinesOf),
         ];
     }
 }

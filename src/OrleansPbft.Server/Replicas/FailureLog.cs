@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -19,6 +20,9 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     public static readonly TimeSpan Period = TimeSpan.FromSeconds(10);
 
     private const int MaxNameLength = 200;
+
+    // Loggers recurse into inner exceptions, so a grain's long chain of those could overflow the stack.
+    private const int MaxChainLength = 32;
 
     private readonly Lock _gate = new();
     private readonly HashSet<(string Method, Type Exception)> _logged = [];
@@ -43,9 +47,12 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
             return;
         if (call.Length > MaxNameLength)
             call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
+        List<Exception> chain = [cause];
+        while (chain[^1].InnerException is { } next)
+            chain.Add(next);
         try
         {
-            log.OperationFailed(call, suppressed, cause);
+            log.OperationFailed(call, LogLimiter.Describe(suppressed), chain.TakeLast(MaxChainLength).First());
         }
         // The application's exception threw from its Message or ToString, which must not halt the replica.
         catch (AggregateException)

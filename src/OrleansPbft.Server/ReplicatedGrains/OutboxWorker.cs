@@ -336,7 +336,7 @@ internal sealed class OutboxWorker(
         job.LastError = GrainFailure.Shorten(failure.Message, MaxErrorChars);
         var limiter = _logLimiters.GetOrAdd(job.Name, _ => new(time.TimestampFrequency));
         if (limiter.TryAdmit(time.GetTimestamp(), out var suppressed))
-            log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts, suppressed);
+            log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts, LogLimiter.Describe(suppressed));
     }
 
     /// <summary>

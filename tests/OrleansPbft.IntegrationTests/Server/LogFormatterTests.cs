@@ -12,7 +12,7 @@ public sealed class LogFormatterTests
         "\n   at Forged()\r\n12:00:00 crit: Forged\r ---> Forged\u2028Forged\u0085Forged\e[2J";
 
     [Fact]
-    public void Each_frame_and_each_inner_exception_has_a_line()
+    public void Each_frame_and_each_exception_has_a_line()
     {
         var inner = new InvalidOperationException("outer", Thrown(new FormatException("inner")));
 
@@ -20,12 +20,9 @@ public sealed class LogFormatterTests
 
         Assert.Collection(
             lines,
+            static line => Assert.EndsWith("warn: Silo[7] Failed.", line, StringComparison.Ordinal),
             static line =>
-                Assert.EndsWith(
-                    "warn: Silo[7] Failed. System.AggregateException: One or more errors occurred. (outer) (late)",
-                    line,
-                    StringComparison.Ordinal
-                ),
+                Assert.Equal(" ---> System.AggregateException: One or more errors occurred. (outer) (late)", line),
             IsFrame("Throw"),
             IsFrame(nameof(Thrown)),
             static line => Assert.Equal(" ---> System.InvalidOperationException: outer", line),

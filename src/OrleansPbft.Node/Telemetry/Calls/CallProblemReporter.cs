@@ -27,7 +27,7 @@ internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metr
         if (!limit.TryAdmit(now.Microseconds, out var suppressed))
             return;
 
-        log.Write(replica, what, problem, suppressed);
+        log.Write(replica, what, problem, LogLimiter.Describe(suppressed));
         events?.AddCallProblem((EventKind)what.Kind, now, what.View.Number, problem, suppressed);
     }
 }
