@@ -34,13 +34,18 @@ public sealed class AccessTests
     public async Task A_method_needs_its_role_and_its_class_may_need_a_name()
     {
         Assert.Equal("gold", await Gold.Symbol());
-        await Assert.ThrowsAsync<UnauthorizedAccessException>(Gold.Mine);
+        var nameless = await Assert.ThrowsAsync<UnauthorizedAccessException>(Gold.Mine);
+        Assert.EndsWith(
+            $"the client {_grains.Client}, which has no name and no role.",
+            nameless.Message,
+            StringComparison.Ordinal
+        );
         var bob = _grains.SignInAs("bob", "auditor");
 
         var refusal = await Assert.ThrowsAsync<UnauthorizedAccessException>(() => Gold.Mint(1));
 
         Assert.Equal(
-            $"Token.Mint is only for clients with the role minter or admin. The call came from the client {bob}.",
+            $"Token.Mint is only for clients with the role minter or admin. The call came from the client bob ({bob}), which has the role auditor.",
             refusal.Message
         );
         Assert.Equal(0, await Gold.Mine());

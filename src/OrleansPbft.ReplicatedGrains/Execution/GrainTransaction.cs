@@ -422,8 +422,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             return;
         var caller =
             Caller is not { } client ? "scheduled work without a caller"
-            : User is null ? $"the client {client}"
-            : $"the user {User.Name} of the client {client}, who has {DescribeRoles(User)}";
+            : User is not null ? $"the user {User.Name} of the client {client}, who has {DescribeRoles(User)}"
+            : ClientInfo is { } named ? $"the client {named.Name} ({client}), which has {DescribeRoles(named)}"
+            : $"the client {client}, which has no name and no role";
         var origin = call.Sender is null ? caller : $"{call.Sender}, for {caller}";
         throw _calls.MarkDeterministic(
             new UnauthorizedAccessException($"{call} is only for {allowed}. The call came from {origin}.")
@@ -492,16 +493,16 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
         );
 
-    /// <summary>Lists a user's roles, and blames the client's grant only if it has left one out.</summary>
-    private string DescribeRoles(ClientInfo user) =>
-        user.Roles switch
+    /// <summary>Lists a caller's roles, and blames the client's grant only if it has left out a role of its user.</summary>
+    private string DescribeRoles(ClientInfo caller) =>
+        caller.Roles switch
         {
             [] => "no role",
             [var role] => $"the role {role}",
             var roles => $"the roles {string.Join(", ", roles)}",
         }
         + (
-            _claimedUser?.Roles.Except(user.Roles).Any() == true
+            _claimedUser?.Roles.Except(caller.Roles).Any() == true
                 ? ". The client's grant lacks the user's other roles"
                 : ""
         );
