@@ -92,6 +92,7 @@ internal sealed class SlotDiagram
             Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.CompletionQuorum,
         };
         AddRequests(diagram.Arrows);
+        AddEarlierEquivocations(diagram.Arrows);
         for (var to = 0; to < _slots.Length; to++)
         {
             if (to == _primary)
@@ -265,6 +266,35 @@ internal sealed class SlotDiagram
             findLie: endorsement => ordered.IsAccepted(endorsement.Content) ? null : "an outcome was not accepted",
             lieMark: TraceMessageDocument.Differing
         );
+    }
+
+    /// <summary>
+    /// Adds the proposals of an earlier view's primary, if those contradict each other. They are why the view changed.
+    /// </summary>
+    private void AddEarlierEquivocations(ArrowBuilder arrows)
+    {
+        for (var from = 0; from < _slots.Length; from++)
+        {
+            var received = _slots.Select(slot => slot?.Proposals.Peers[from] ?? default).ToArray();
+            var view = received.Max(static proposal => proposal.View);
+            var proposals = Array.FindAll(received, proposal => proposal.At != 0 && proposal.View == view);
+            if (from == _primary || !proposals.Any(one => one.Contradicts || one.Content != proposals[0].Content))
+                continue;
+            var own = _slots[from]?.Proposals.Own;
+            for (var to = 0; to < received.Length; to++)
+            {
+                if (to != from && received[to] is { At: not 0 } proposal && proposal.View == view)
+                    arrows.Add(
+                        "pre-prepare",
+                        from,
+                        to,
+                        own?.View == view ? own.Value.At : 0,
+                        proposal.At,
+                        TraceMessageDocument.Lying,
+                        $"proposed {DigestStart.Show(proposal.Content)} in view {view}, and also another batch"
+                    );
+            }
+        }
     }
 
     private void AddProposal(ArrowBuilder arrows, int to)

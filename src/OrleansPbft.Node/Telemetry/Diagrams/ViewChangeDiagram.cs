@@ -20,7 +20,7 @@ internal static class ViewChangeDiagram
             Kind = TraceDocument.ViewChangeKind,
             View = view.Number,
             Sequence = 0,
-            Title = TitleOf(view, primary, known),
+            Title = TitleOf(scope.Cluster, view, known),
             Primary = primary,
             Complete = known.Count(static timeline => timeline.EnteredAt != 0) >= scope.CompletionQuorum,
         };
@@ -92,16 +92,20 @@ internal static class ViewChangeDiagram
         }
     }
 
-    private static string TitleOf(View view, int primary, ViewTimeline[] known)
+    private static string TitleOf(ClusterSize cluster, View view, ViewTimeline[] known)
     {
         if (known.All(static timeline => timeline.StartedAt == 0))
             return $"view {view.Number - 1} suspected, but not left so far";
-        var cause = DiagramScope.MostCommon(
-            known
-                .Where(static timeline => timeline.Suspicion.At != 0)
-                .Select(static timeline => timeline.Suspicion.Cause)
-        );
-        var why = cause == SuspicionCause.None ? "" : $": {EventFormatter.Say(cause)}";
-        return $"change to view {view.Number}, led by replica {primary}{why}";
+        var suspicions = known
+            .Where(static timeline => timeline.Suspicion.At != 0)
+            .Select(static timeline => (timeline.Suspicion.View, timeline.Suspicion.Cause))
+            .ToList();
+
+        // Evidence outweighs a majority, to which a primary that was caught may only seem to resign.
+        var proven = suspicions.FindAll(static suspicion => suspicion.Cause == SuspicionCause.Equivocation);
+        var (suspected, cause) = DiagramScope.MostCommon(proven is [] ? suspicions : proven);
+        var oldPrimary = $"replica {cluster.PrimaryOf(new(suspected)).Index}";
+        var why = cause == SuspicionCause.None ? "" : $": {EventFormatter.Say(cause, oldPrimary)}";
+        return $"change to view {view.Number}, led by replica {cluster.PrimaryOf(view).Index}{why}";
     }
 }

@@ -29,17 +29,18 @@ internal static class EventFormatter
     }
 
     /// <summary>Describes why a replica suspects its view.</summary>
-    public static string Say(SuspicionCause cause) =>
+    /// <param name="primary">How to name the primary of that view.</param>
+    public static string Say(SuspicionCause cause, string primary = "its primary") =>
         cause switch
         {
             SuspicionCause.NoProgress => "nothing was executed although requests wait",
-            SuspicionCause.TermEnded => "its primary's term is over",
-            SuspicionCause.Equivocation => "its primary was caught equivocating",
-            SuspicionCause.NewViewOverdue => "it did not begin or make progress in time",
-            SuspicionCause.PrimaryResigned => "its primary has resigned",
-            SuspicionCause.PrimaryGone => "its primary's process is gone",
-            SuspicionCause.PrimarySilent => "nothing comes from its primary",
-            SuspicionCause.SlowDisk => "it is the primary, and its disk is much slower than its peers'",
+            SuspicionCause.TermEnded => $"{primary}'s term is over",
+            SuspicionCause.Equivocation => $"{primary} was caught equivocating",
+            SuspicionCause.NewViewOverdue => $"{primary} did not begin the view or make progress in time",
+            SuspicionCause.PrimaryResigned => $"{primary} has resigned",
+            SuspicionCause.PrimaryGone => $"{primary}'s process is gone",
+            SuspicionCause.PrimarySilent => $"nothing comes from {primary}",
+            SuspicionCause.SlowDisk => $"{primary}'s disk is much slower than its peers'",
             _ => "for no known reason",
         };
 

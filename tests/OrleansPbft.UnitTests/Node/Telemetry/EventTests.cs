@@ -53,7 +53,7 @@ public sealed class EventTests : IDisposable
     }
 
     [Theory]
-    [InlineData(true, "change to view 1, led by replica 1: nothing comes from its primary")]
+    [InlineData(true, "change to view 1, led by replica 1: nothing comes from replica 0")]
     [InlineData(false, "change to view 1, led by replica 1")]
     public void A_change_is_not_called_planned_if_the_view_was_given_up_for_another_reason(bool isSilent, string title)
     {
@@ -66,6 +66,24 @@ public sealed class EventTests : IDisposable
 
         Assert.Equal(title, _replica.History.Find("v1")!.Title);
         Assert.Equal("ViewEntered", _replica.History.NewestEvents(1)[0].Kind);
+    }
+
+    [Fact]
+    public void A_change_names_the_primary_that_was_caught_even_if_most_replicas_saw_it_resign()
+    {
+        var timelines = Array.ConvertAll(
+            [
+                SuspicionCause.PrimaryResigned,
+                SuspicionCause.PrimaryResigned,
+                SuspicionCause.None,
+                SuspicionCause.Equivocation,
+            ],
+            static cause => new ViewTimeline(4) { Suspicion = (5, cause, 10), StartedAt = 20 }
+        );
+
+        var diagram = ViewChangeDiagram.Draw(new(new(4), ReplicaSet.FirstN(4), 30, []), new(7), timelines);
+
+        Assert.Equal("change to view 7, led by replica 3: replica 1 was caught equivocating", diagram.Title);
     }
 
     private ReplicaEvents EventsOf(int replica) => _replica.History.EventsOf(new(replica))!;

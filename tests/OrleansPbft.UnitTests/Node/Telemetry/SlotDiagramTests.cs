@@ -81,6 +81,31 @@ public sealed class SlotDiagramTests
         );
     }
 
+    [Theory]
+    [InlineData(A, 0)]
+    [InlineData(B, 3)]
+    public void The_proposals_of_an_earlier_view_are_drawn_only_if_they_contradict_each_other(ulong second, int lies)
+    {
+        var slots = Agreed(view: 1);
+        for (var i = 0; i < 4; i++)
+            slots[i].Proposals.Peers[0].OnArrived(T - 500, view: 0, i % 2 == 0 ? A : second, from: 0);
+
+        var earlier = Array.FindAll(Draw(slots).Messages, static message =>
+            message is { Kind: "pre-prepare", From: 0 }
+        );
+
+        Assert.Equal(
+            Enumerable.Repeat(TraceMessageDocument.Lying, lies),
+            earlier.Select(static message => message.Mark)
+        );
+        Assert.All(earlier, static message =>
+            Assert.Equal(
+                $"proposed {(message.To == 2 ? "aaaaaaaa" : "bbbbbbbb")} in view 0, and also another batch",
+                message.Note
+            )
+        );
+    }
+
     [Fact]
     public void A_forwarded_proposal_is_drawn_from_its_forwarder_and_the_primarys_is_missing()
     {
