@@ -23,7 +23,7 @@ public sealed record LiveDocument
 
     /// <summary>
     /// The time from a request's arrival at a replica of this silo to its execution there, over the last ten seconds.
-    /// Null if no request was executed.
+    /// Null if no such request was executed. Requests usually arrive only at the primary.
     /// </summary>
     public LatencyDocument? Latency { get; init; }
 

@@ -86,6 +86,9 @@ public sealed record TraceSummaryDocument
     /// <summary>How many messages are missing or contradict the others.</summary>
     public required int Anomalies { get; init; }
 
+    /// <summary>True if one of the <see cref="Anomalies"/> contradicts other messages.</summary>
+    public bool HasLies { get; init; }
+
     /// <summary>
     /// True if a quorum of replicas has finished the traced batch, view change or checkpoint. If the silo observes
     /// fewer replicas than a quorum, all of them must have finished.

@@ -51,7 +51,7 @@ public sealed class AnimationTests(BrowserFixture browser) : IDisposable
         await page.Choice("crash").FocusAsync();
         await FilmAsync(page, 1300);
         await page.Choice("crash").PressAsync("Enter");
-        await Expect(page.NameOf(0)).ToContainTextAsync("✕ crash");
+        await Expect(page.NameOf(0)).ToContainTextAsync("crash");
         await FilmAsync(page, 1100);
 
         // The votes take only milliseconds. So the answer is held back while they are shown, and the page's clock does

@@ -57,7 +57,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         var byzantine = await SomeBackupAsync();
 
         await page.MakeAsync(byzantine, "lie");
-        await Expect(page.Replica(byzantine).Locator(".badge.fault")).ToHaveTextAsync("✕ lie");
+        await Expect(page.Replica(byzantine).Locator(".badge.fault")).ToHaveTextAsync("lie");
         await page.PutAsync("truth", "out");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
 
@@ -67,9 +67,31 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
             .ToHaveCountAsync(0);
         await Expect(page.Diagram.Locator(".mark.lying").First).ToHaveTextAsync("!");
         await Expect(page.Page.Locator("#legend [data-mark=lying]")).ToContainTextAsync("contradicts");
+        await Expect(page.Badge).ToHaveTextAsync(new System.Text.RegularExpressions.Regex("^!"));
         await Expect(page.Answer).Not.ToContainTextAsync($"{byzantine} and ");
         await page.HealAsync(byzantine);
         await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("1");
+    }
+
+    /// <summary>The exercise of docs/tutorials/pbft.md.</summary>
+    [Fact]
+    public async Task The_two_proposals_of_an_equivocating_primary_are_marked_also_after_the_view_change()
+    {
+        await using var page = await browser.OpenAsync(fixture.Silo.Address);
+        await fixture.Silo.SettledStatusAsync();
+        var primary = (await SomeBackupAsync() + 2) % 4;
+
+        await page.MakeAsync(primary, "equivocate");
+        await Expect(page.NameOf(primary)).ToHaveTextAsync($"primary {primary}equivocate");
+        await page.PutAsync("two", "faces");
+        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
+
+        await Expect(
+                page.Diagram.Locator($".message[data-kind=pre-prepare][data-mark=lying][data-from='{primary}']").First
+            )
+            .ToBeVisibleAsync();
+        await page.KeepsArrowsInColumnsAsync();
+        await Expect(page.Badge).ToHaveTextAsync(new System.Text.RegularExpressions.Regex("^!"));
     }
 
     /// <summary>
@@ -130,7 +152,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         var silent = await SomeBackupAsync();
 
         await page.MakeAsync(silent, "silent");
-        await Expect(page.Replica(silent).Locator(".badge.fault")).ToHaveTextAsync("✕ silent");
+        await Expect(page.Replica(silent).Locator(".badge.fault")).ToHaveTextAsync("silent");
         await page.PutAsync("quiet", "there");
         var sequence = await page.AnsweredSequenceAsync();
         await Expect(page.Page.Locator("#trace-title")).ToContainTextAsync($"n {sequence} ");
@@ -142,6 +164,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
             .ToHaveCountAsync(0);
         await Expect(page.Diagram.Locator($".message[data-mark=missing]:not([data-from='{silent}'])"))
             .ToHaveCountAsync(0);
+        await Expect(page.Badge).ToHaveTextAsync(new System.Text.RegularExpressions.Regex("^✕"));
         Assert.NotEqual(
             "none",
             await missing
@@ -182,7 +205,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, BrowserFixture browser
         var silent = await SomeBackupAsync();
 
         await page.MakeAsync(silent, "silent");
-        await Expect(page.NameOf(silent)).ToContainTextAsync("✕ silent");
+        await Expect(page.NameOf(silent)).ToContainTextAsync("silent");
         await page.PutAsync("cause", "and effect");
         await Expect(page.Diagram.Locator($".message[data-mark=missing][data-from='{silent}']").First)
             .ToBeVisibleAsync();

@@ -63,6 +63,15 @@ public sealed class GrainTests(BrowserFixture browser)
         await page.GetByLabel("Sort by").SelectOptionAsync("steps per call");
         await Expect(costs).ToContainTextAsync(["Account.TransferOrdered", "Account.DepositNested"]);
 
+        // A trace keeps too little of a call with a long key to name its method.
+        await page.GotoAsync($"{address}#grains/Account/{new string('k', 200)}");
+        await TransferAsync("1");
+        await Expect(transfer.Locator("output")).ToContainTextAsync("kkk cannot pay");
+        await dashboard.Tab("Protocol").ClickAsync();
+        await page.GetByRole(AriaRole.Button, new() { Name = "Follow" }).ClickAsync();
+        await Expect(page.Locator("#trace-title")).ToContainTextAsync(": Grains");
+        await Expect(page.Locator("#trace-list [aria-selected=true]")).ToContainTextAsync("Account.Transfer");
+
         // A request that came through a proxy is not the operator's.
         using var stranger = new HttpClient
         {

@@ -1,4 +1,6 @@
+using System.Net.Http.Json;
 using Microsoft.Playwright;
+using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;
 
 namespace OrleansPbft.EndToEnd.Dashboard;
@@ -58,11 +60,42 @@ public sealed class MemberTests(BrowserFixture browser)
             solid.Distinct(StringComparer.Ordinal).Order(StringComparer.Ordinal)
         );
         await Expect(page.Page.Locator("#legend")).ToContainTextAsync("faint: expected, but not seen");
+        await Expect(page.NameOf(2)).ToContainTextAsync("replica-2");
 
         // Nothing is expected of a member that is down.
         await federation.KillAsync(3);
         await page.PutAsync("greeting", "again");
         await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
         await Expect(page.Diagram.Locator(".message[data-from='3']")).ToHaveCountAsync(0);
+    }
+
+    [Fact]
+    public async Task A_member_says_why_it_is_not_safe_to_stop_after_a_lie()
+    {
+        await using var federation = await Federation.CreateAsync(
+            settings: [.. SiloProcess.Patient, "--Pbft:FaultInjection:Enabled=true"]
+        );
+        await federation.StartAllAsync();
+        using var api = await federation.ApiOfAsync(1);
+        using var liar = await federation.ApiOfAsync(3);
+        await using var page = await browser.OpenAsync(api.BaseAddress!);
+        await Expect(page.Page.Locator("#quorum-stop")).ToHaveTextAsync("This silo is safe to stop");
+        using var faulty = await liar.PostAsJsonAsync(
+            "/v1/replicas/3/fault",
+            new { mode = "lie" },
+            TestContext.Current.CancellationToken
+        );
+        faulty.EnsureSuccessStatusCode();
+
+        // A liar does not contradict itself to each peer in each slot.
+        await Poll.UntilNoneAsync(async () =>
+        {
+            await page.PutAsync("greeting", "hello");
+            var tile = await page.Page.Locator("#quorum-detail").InnerTextAsync();
+            return tile.EndsWith("Accused of a fault: replica 3", StringComparison.Ordinal) ? null : tile;
+        });
+
+        await Expect(page.Page.Locator("#quorum-left")).ToHaveTextAsync("0");
+        await Expect(page.Page.Locator("#quorum-stop")).ToContainTextAsync("not safe to stop: no quorum");
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using System.Xml.Linq;
 using Microsoft.Playwright;
 using static Microsoft.Playwright.Assertions;
@@ -132,8 +133,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
     [Fact]
     public async Task Arrow_keys_step_through_the_diagram_from_the_request_to_the_last_reply()
     {
-        await using var page = await OpenWithRequestAsync("step", "by step");
-        await page.Page.Locator("#diagram").FocusAsync();
+        await using var page = await OpenWithRequestAsync("step", "by step"); // the focus is on Put
 
         await page.Page.Keyboard.PressAsync("ArrowRight");
         await Expect(page.Page.Locator("#step-number")).ToContainTextAsync("step 1 of ");
@@ -149,10 +149,60 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
 
         await page.Page.Keyboard.PressAsync("ArrowLeft");
         await Expect(page.Caption).ToContainTextAsync("REQUEST");
-        await page.Page.Keyboard.PressAsync("End");
+        await page.Page.Locator("#diagram").PressAsync("End");
         await Expect(page.Diagram.Locator(".message[data-step]")).ToHaveCountAsync(0);
         await page.Page.Keyboard.PressAsync("ArrowLeft");
         await Expect(page.Caption).ToContainTextAsync("REPLY from replica");
+    }
+
+    [Fact]
+    public async Task Arrow_keys_belong_to_a_field_until_Enter_has_sent_it()
+    {
+        await using var page = await OpenWithRequestAsync("enter", "first");
+        var field = page.Page.GetByLabel("Value", new() { Exact = true });
+
+        await field.FillAsync("second");
+        await field.PressAsync("ArrowLeft");
+        await Expect(page.Caption).ToBeEmptyAsync();
+        await field.PressAsync("Enter");
+        await Expect(page.Answer).ToHaveTextAsync(new Regex(@"= second.*, in (\d\.\d\d|\d\d\.\d|\d{3}) m?s$"));
+        await page.ShowsTraceAsync(await page.AnsweredSequenceAsync());
+        await page.Page.Keyboard.PressAsync("ArrowRight");
+
+        await Expect(page.Caption).ToContainTextAsync("REQUEST");
+    }
+
+    [Fact]
+    public async Task The_time_axis_has_a_scale_on_a_phone_for_each_duration()
+    {
+        await using var page = await browser.OpenAsync(Silo.Address);
+
+        var fewest = await page.Page.EvaluateAsync<int>(
+            """
+            async () => {
+              const { layOut } = await import(new URL('sequence-layout.js', document.querySelector('script[type=module]').src));
+              const traceOf = (us) => ({ kind: 'checkpoint', replicas: 4, hosted: [], messages: [], phases: [{ endedUs: us }] });
+              return Math.min(...Array.from({ length: 100 }, (_, i) => layOut(traceOf(1000 * (i + 1)), { width: 340, scale: 1, zoom: 1 }).time.ticks.length));
+            }
+            """
+        );
+
+        Assert.Equal(2, fewest);
+    }
+
+    /// <summary>A federation's backup executes requests that arrived elsewhere, so it has batches but no latency.</summary>
+    [Fact]
+    public async Task A_silo_without_a_latency_does_not_deny_the_requests_that_it_executed()
+    {
+        const string AsBackup = """
+            const parse = JSON.parse;
+            JSON.parse = (text) => parse(text, (name, value) => (name === 'latency' ? undefined : value));
+            """;
+        await using var page = await browser.OpenAsync(Silo.Address, before: AsBackup);
+
+        await page.PutAsync("from", "elsewhere");
+
+        await Expect(page.Page.Locator("#latency-detail")).ToContainTextAsync("measured where requests arrive");
     }
 
     [Fact]
@@ -167,8 +217,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         await Expect(page.Page.Locator("#zoom-level")).ToHaveTextAsync("4×");
         await scroller.EvaluateAsync("diagram => { diagram.scrollLeft = diagram.scrollWidth; }");
 
-        await Expect(page.Diagram.Locator("g.names"))
-            .ToHaveAttributeAsync("transform", new System.Text.RegularExpressions.Regex("translate"));
+        await Expect(page.Diagram.Locator("g.names")).ToHaveAttributeAsync("transform", new Regex("translate"));
         var name = (await page.Diagram.Locator("text.lane-name").First.BoundingBoxAsync())!;
         var frame = (await scroller.BoundingBoxAsync())!;
         Assert.InRange(name.X, frame.X, frame.X + 100);

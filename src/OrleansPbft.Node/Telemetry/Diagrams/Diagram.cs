@@ -109,6 +109,7 @@ internal sealed class Diagram(DiagramScope scope)
             Anomalies = Arrows.All.Count(static arrow =>
                 arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
             ),
+            HasLies = Arrows.All.Any(static arrow => arrow.Mark == TraceMessageDocument.Lying),
             Complete = Complete,
             Title = Title,
         };

@@ -35,7 +35,7 @@ const traces = new TraceStrip((trace) => {
   protocol.show(trace);
   explorer?.calls.showTrace(trace);
 });
-const members = new MembersPanel();
+const members = new MembersPanel((all) => replicas.name(all));
 const events = new EventLog();
 const health = new HealthView();
 const store = new StoreForm({

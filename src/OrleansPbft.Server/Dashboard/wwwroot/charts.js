@@ -27,7 +27,7 @@ export class LiveView {
     setText(byId('latency-number'), live.latency ? duration(live.latency.p50Us) : '–');
     setText(byId('latency-detail'), live.latency
       ? `p90 ${duration(live.latency.p90Us)}, p99 ${duration(live.latency.p99Us)}`
-      : 'no request in the last ten seconds');
+      : live.batchMean > 0 ? 'measured where requests arrive, usually at the primary' : 'no request in the last ten seconds');
     drawSpark(byId('throughput-spark'), live.history.map((point) => point.operationsPerSecond));
     drawSpark(byId('latency-spark'), live.history.map((point) => point.p50Us));
     for (const chart of this.#charts) chart.update(live.history);

@@ -69,17 +69,20 @@ export class ClusterView {
 
   #showQuorum(status, all) {
     const up = all.filter((seat) => seat.working).length;
-    const spare = up - status.quorum;
+    const members = status.replicas.filter((replica) => replica.member);
+    // Among members, an accused replica counts as a fault. In a local cluster, the faults are the injected ones.
+    const accused = all.filter((seat) => members.some((replica) => replica.health?.peers.some((peer) => peer.id === seat.id && peer.isAccused)));
+    const spare = Math.min(up - status.quorum, members.length > 0 ? Math.max(0, status.faultTolerance ?? Infinity) : Infinity);
     setText(byId('quorum-left'), spare >= 0 ? spare : 'no');
     setText(byId('quorum-left-unit'), spare >= 0 ? 'more may fail' : 'quorum');
     setText(byId('quorum-detail'), spare >= 0
-      ? `${up} of ${status.n} replicas work, ${status.quorum} are a quorum`
+      ? `${up} of ${status.n} replicas work, ${status.quorum} are a quorum${accused.length > 0 ? `. Accused of a fault: ${list(accused.map((seat) => `replica ${seat.id}`))}` : ''}`
       : `Fewer than ${status.quorum} of ${status.n} replicas work together. The cluster may stop or give wrong answers`);
-    const members = status.replicas.filter((replica) => replica.member);
+    const why = members.some((replica) => replica.health?.membershipTableProblem) ? 'the membership table has a problem' : 'no quorum of sound replicas would remain';
     const safe = members.filter((replica) => status.safeToStop.includes(replica.id)).map((replica) => replica.member);
     setText(byId('quorum-stop'), members.length === 0 ? ''
-      : members.length === 1 ? `This silo is ${safe.length > 0 ? '' : 'not '}safe to stop`
-        : safe.length > 0 ? `Safe to stop, one at a time: ${list(safe)}` : 'No silo is safe to stop');
+      : members.length === 1 ? `This silo is ${safe.length > 0 ? 'safe to stop' : `not safe to stop: ${why}`}`
+        : safe.length > 0 ? `Safe to stop, one at a time: ${list(safe)}` : `No silo is safe to stop: ${why}`);
     setAttribute(byId('quorum'), 'data-level', spare < 0 ? 'bad' : spare === 0 && status.f > 0 ? 'warn' : 'good');
 
     const pips = byId('pips');
@@ -158,7 +161,7 @@ class ReplicaRow {
     setText(this.state, `${signs[replica.state] ?? '?'} ${replica.state}`);
     show(this.state, !(isFault && replica.state === 'Normal'));
     show(this.fault, isFault);
-    setText(this.fault, isFault ? `✕ ${replica.fault}` : '');
+    setText(this.fault, replica.fault ?? '');
     setAttribute(this.fault, 'title', isFault ? `${replica.state}, injected fault: ${replica.fault}` : null);
     setText(this.cells.view, count(replica.view));
     setText(this.executed, count(replica.lastExecuted));

@@ -4,7 +4,7 @@ import { byId, el, replace, setAttribute, show } from './dom.js';
 import { time } from './format.js';
 
 const kept = 300;
-const signs = { info: '·', warning: '▲', fault: '✕' };
+const signs = { info: '·', warning: '▲', fault: '◆' };
 const ranks = { info: 0, warning: 1, fault: 2 };
 
 export class EventLog {

@@ -8,15 +8,15 @@ export const messageKinds = {
   endorsement: 'Each replica signs the results and writes of its trial. The primary proposes the outcome that f + 1 have signed. A call without such an outcome fails.',
   suspect: 'A replica whose request waited too long suspects the primary. After f + 1 suspicions it says so again, for good. A quorum of those ends the view.',
   'view-change': 'A replica that left the view sends a signed list of what it has prepared.',
-  'new-view': 'The next primary sends a quorum of these lists, and the order that follows from them. Each backup checks it before it follows.',
   'pre-prepare': 'The primary gives the request a sequence number, and tells all backups.',
+  'new-view': 'The next primary sends a quorum of these lists, and the order that follows from them. Each backup checks it before it follows.',
   prepare: 'Each backup says which proposal it got. With a quorum for the same one it is prepared. No other proposal can then get this sequence number in this view.',
   commit: 'Each replica says that it is prepared. With a quorum the order is final, even if the view changes.',
   reply: 'Each replica executes the request and answers. The client accepts an answer when f + 1 replicas give the same one.',
   checkpoint: 'Each replica sends the digest of its state. When a quorum sends the same one, the checkpoint is stable and older messages are deleted.',
 };
 
-export const phaseNames = ['request', 'endorse', 'suspect', 'view-change', 'new-view', 'pre-prepare', 'prepare', 'commit', 'execute', 'reply', 'checkpoint'];
+export const phaseNames = ['request', 'endorse', 'suspect', 'view-change', 'pre-prepare', 'new-view', 'prepare', 'commit', 'execute', 'reply', 'checkpoint'];
 
 /** The phase of a kind of message, or of a bar in the waterfall. Most have their phase's name. */
 export function phaseOf(name) {

@@ -12,6 +12,11 @@ export class MembersPanel {
   #isStarted = false;
   #shown = null; // the last document, as text
 
+  /** onMembers(members) is called whenever the members may have changed. */
+  constructor(onMembers) {
+    this.onMembers = onMembers;
+  }
+
   /** Shows the panel if the cluster has members. A cluster whose replicas all run in one process has none. */
   update({ service, n }) {
     const isLocal = !service.split(',').includes('Configuration');
@@ -37,6 +42,7 @@ export class MembersPanel {
     const text = JSON.stringify(cluster);
     if (text === this.#shown) return; // redrawing would lose what the user has selected
     this.#shown = text;
+    this.onMembers(cluster.members);
     const own = cluster.members.find((member) => member.name === cluster.self);
     nameSilo(cluster.self, own ? `replica ${own.replica}` : 'no member');
     setText(byId('member-facts'), `Epoch ${cluster.epoch}. ${cluster.quorum} of ${cluster.members.length} administrators must approve a change.`);

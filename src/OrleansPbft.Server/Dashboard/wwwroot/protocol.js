@@ -29,6 +29,10 @@ export class ProtocolPanel {
     this.onLayout = onLayout;
     this.scroller = byId('diagram');
     this.scroller.addEventListener('keydown', (event) => this.#onKey(event));
+    document.addEventListener('keydown', (event) => {
+      const isTaken = event.defaultPrevented || event.shiftKey || event.target.closest('input, select, textarea, dialog, .scroll');
+      if (event.key.startsWith('Arrow') && !isTaken && this.scroller.checkVisibility()) this.#onKey(event);
+    });
     this.scroller.addEventListener('scroll', () => this.#keepNamesInView());
     byId('step-first').addEventListener('click', () => this.#goTo(0));
     byId('step-back').addEventListener('click', () => this.#move(-1));
@@ -235,7 +239,7 @@ function sayStep(all) {
     const differing = messages.find((message) => message.mark === 'differing');
     if (differing) parts.push(`It differs: ${differing.note}.`);
     const lying = messages.filter((message) => message.mark === 'lying');
-    if (lying.length > 0) parts.push(`To ${list(lying.map((message) => nameOf(message.to)))} it lied${lying[0].note ? `: ${lying[0].note}` : ''}.`);
+    for (const [note, told] of Map.groupBy(lying, (message) => message.note)) parts.push(`To ${list(told.map((message) => nameOf(message.to)))} it lied${note ? `: ${note}` : ''}.`);
   }
 
   const text = parts.join(' ');

@@ -25,6 +25,7 @@ const descriptions = {
 export class ReplicaNames {
   #buttons = [];
   #faults = new Map();
+  #members = new Map();
   #opened = null; // the replica whose menu was opened last
 
   /** Puts a button over the name of each replica in a diagram. The buttons stay when the diagram is drawn again, and so does the focus. */
@@ -32,7 +33,7 @@ export class ReplicaNames {
     const lanes = layout.lanes.filter((lane) => lane.id >= 0);
     if (this.#buttons.length !== lanes.length) {
       this.#buttons = lanes.map(({ id }) => el('button', { type: 'button', popovertarget: 'replica-menu', popovertargetaction: 'show', onclick: () => this.#open(id) },
-        el('span'), el('span', { class: 'fault' })));
+        el('span'), el('span')));
       replace(byId('replica-names'), ...this.#buttons);
     }
 
@@ -45,20 +46,29 @@ export class ReplicaNames {
 
     setAttribute(byId('replica-names'), 'data-tight', layout.isTight ? '' : null);
     setAttribute(byId('replica-names'), 'data-narrow', layout.isNarrow ? '' : null);
-    this.#showFaults();
+    this.#showRemarks();
   }
 
   /** Takes a new cluster status, and shows which replicas have injected faults. */
   update(status) {
     this.#faults = new Map(status.replicas.map((replica) => [replica.id, replica.fault]));
-    this.#showFaults();
+    this.#showRemarks();
   }
 
-  #showFaults() {
+  /** Takes the cluster's members, and shows their names. */
+  name(members) {
+    this.#members = new Map(members.map((member) => [member.replica, member.name]));
+    this.#showRemarks();
+  }
+
+  /** Beside a replica's number there is room for its fault, or else for its member. */
+  #showRemarks() {
     this.#buttons.forEach((button, id) => {
-      const fault = this.#faults.get(id);
-      setText(button.lastChild, fault ? `✕ ${fault}` : '');
-      setAttribute(button, 'aria-label', `${button.hasAttribute('data-primary') ? 'primary' : 'replica'} ${id}${fault ? `, ${fault}` : ''}`);
+      const [fault, member] = [this.#faults.get(id), this.#members.get(id)];
+      setText(button.lastChild, fault ?? member ?? '');
+      setAttribute(button.lastChild, 'class', fault ? 'fault' : 'member');
+      setAttribute(button, 'title', member ?? null);
+      setAttribute(button, 'aria-label', [`${button.hasAttribute('data-primary') ? 'primary' : 'replica'} ${id}`, member, fault].filter(Boolean).join(', '));
     });
   }
 

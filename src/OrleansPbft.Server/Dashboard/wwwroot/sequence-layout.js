@@ -8,7 +8,7 @@ const headHeight = 34; // the height reserved for the names of the columns
 const minWidth = 300; // in a narrower window the diagram scrolls
 const narrowWidth = 520; // a narrower diagram gets small letters and symbols
 const minLaneGap = 19;
-const laneGapTight = 30; // lanes that are closer than this get short names and small symbols
+const laneGapTight = 40; // lanes that are closer than this get short names and small symbols
 const diagramHeight = 330;
 const tickRoom = 90;
 const kindOrder = Object.keys(messageKinds);
@@ -91,7 +91,7 @@ function withTimes(messages, durationUs) {
 /** Maps microseconds to x positions, and chooses the ticks of the axis. */
 function timeScale(lastUs, left, right) {
   const x = (us) => left + ((right - left) * us) / lastUs;
-  const least = Math.max(1, lastUs / Math.max(2, Math.floor((right - left) / tickRoom)));
+  const least = Math.max(1, lastUs / Math.max(3, Math.floor((right - left) / tickRoom))); // rounding makes a step up to 2.5 times as long
   const power = 10 ** Math.floor(Math.log10(least));
   const step = [1, 2, 5, 10].find((factor) => factor * power >= least) * power;
   return { x, ticks: Array.from({ length: Math.floor(lastUs / step) + 1 }, (_, index) => index * step) };
@@ -99,9 +99,9 @@ function timeScale(lastUs, left, right) {
 
 /** Gives each kind of message its part of the width. Two kinds of one phase share that phase's column. */
 function columnsOf(trace, messages, left, right) {
-  const present = new Set([...(usualKinds[trace.kind] ?? []), ...messages.map((message) => message.kind)]);
-  if (present.has('new-view')) present.delete('pre-prepare'); // the NEW-VIEW has carried the proposal
-  const kinds = [...present].sort((a, b) => kindOrder.indexOf(a) - kindOrder.indexOf(b));
+  const present = new Set(messages.map((message) => message.kind));
+  const usual = (usualKinds[trace.kind] ?? []).filter((kind) => kind !== 'pre-prepare' || !present.has('new-view')); // the NEW-VIEW has carried the proposal
+  const kinds = [...new Set([...usual, ...present])].sort((a, b) => kindOrder.indexOf(a) - kindOrder.indexOf(b));
   const weights = kinds.map((kind) => (kinds.some((other) => other !== kind && phaseOf(other) === phaseOf(kind)) ? 0.55 : 1));
   const sum = (count) => weights.slice(0, count).reduce((a, b) => a + b, 0);
   const x = (index) => left + ((right - left) * sum(index)) / sum(kinds.length);

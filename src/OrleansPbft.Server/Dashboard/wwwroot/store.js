@@ -3,7 +3,7 @@
 import { complain, say } from './answer.js';
 import { ApiError, change, read } from './api.js';
 import { byId, setAttribute, show } from './dom.js';
-import { list } from './format.js';
+import { duration, list } from './format.js';
 
 const waiting = 'Waiting until f + 1 replicas give the same answer.';
 
@@ -27,6 +27,7 @@ export class StoreForm {
     event.preventDefault(); // the Content Security Policy forbids submitting forms
     if (this.#isBusy) return;
     this.#isBusy = true;
+    event.submitter?.focus(); // in a field, the arrow keys would not step through the diagram
     setAttribute(byId('answer'), 'aria-busy', true);
     try {
       await ask(performance.now());
@@ -60,5 +61,5 @@ export class StoreForm {
 
 function agreement(answer, began) {
   const how = answer.read === 'quorum' ? ', by quorum read' : '';
-  return `sequence ${answer.sequence}, view ${answer.view}, agreed by replicas ${list(answer.replicas)}${how}, in ${Math.round(performance.now() - began)} ms`;
+  return `sequence ${answer.sequence}, view ${answer.view}, agreed by replicas ${list(answer.replicas)}${how}, in ${duration(1000 * (performance.now() - began))}`;
 }

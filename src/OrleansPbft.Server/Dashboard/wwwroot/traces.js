@@ -4,6 +4,7 @@
 import { ApiError, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { duration, time, visible } from './format.js';
+import { marks } from './kinds.js';
 import { currentRoute } from './routes.js';
 
 const kept = 60;
@@ -57,7 +58,7 @@ export class TraceStrip {
   async refresh() {
     const filter = this.#filter;
     const { items } = await read(`/v1/traces?limit=${kept}${filter ? `&kind=${filter}` : ''}`);
-    const called = items.some(isSigned) ? await read('/v1/grains/calls') : []; // newest first
+    const called = items.some(lacksMethod) ? await read('/v1/grains/calls') : []; // newest first
     this.#methods = new Map(called.map(({ sequence, calls: [call] }) => [sequence, call && `${call.grain}.${call.method}`]));
     if (filter !== this.#filter) return;
     this.#items = items;
@@ -89,7 +90,7 @@ export class TraceStrip {
     // The silo's event stream skips some traces. If the previous sequence number is missing, reload the whole list
     // after a short delay.
     if (place < 0 && item.kind === 'request' && !this.#items.some((one) => one.kind === 'request' && one.sequence === item.sequence - 1)) this.refreshSoon();
-    if (isSigned(item) && !this.#methods.has(item.sequence)) this.refreshSoon();
+    if (lacksMethod(item) && !this.#methods.has(item.sequence)) this.refreshSoon();
     this.#items.sort(newestFirst);
     this.#items.length = Math.min(this.#items.length, kept);
     this.#drawSoon();
@@ -169,7 +170,7 @@ export class TraceStrip {
   #bringUpToDate(trace) {
     const place = this.#items.findIndex((one) => one.id === trace.id);
     if (place < 0 && this.#filter && this.#filter !== trace.kind) return;
-    const item = { ...trace, anomalies: anomaliesOf(trace) };
+    const item = { ...trace, anomalies: anomaliesOf(trace), hasLies: trace.messages.some((message) => message.mark === 'lying') };
     if (place < 0) this.#items.unshift(item);
     else this.#items[place] = { ...item, anomalies: this.#items[place].anomalies };
     this.#items.sort(newestFirst);
@@ -199,9 +200,9 @@ export class TraceStrip {
   }
 
   #option(item) {
-    const anomalies = item.anomalies > 0 ? el('span', { class: 'anomalies' }, '!', el('span', { class: 'unseen' }, `${item.anomalies} missing or false messages`)) : null;
+    const anomalies = item.anomalies > 0 ? el('span', { class: 'anomalies' }, item.hasLies ? marks.lying : marks.missing, el('span', { class: 'unseen' }, `${item.anomalies} missing or false messages`)) : null;
     return el('li', { role: 'option', 'data-id': item.id, 'data-kind': item.kind, tabindex: '-1', title: item.title },
-      el('span', { class: 'trace-name' }, anomalies, ...nameOfTrace(item, isSigned(item) && this.#methods.get(item.sequence)).split(/(?<=\.)/).flatMap((part) => [part, el('wbr')])),
+      el('span', { class: 'trace-name' }, anomalies, ...nameOfTrace(item, lacksMethod(item) && this.#methods.get(item.sequence)).split(/(?<=\.)/).flatMap((part) => [part, el('wbr')])),
       el('span', {}, item.kind === 'viewChange' ? `view ${item.view}` : `n ${item.sequence}`),
       el('span', {}, item.complete ? duration(item.durationUs) : 'under way'), el('span', { class: 'faint' }, time(item.start)));
   }
@@ -247,9 +248,9 @@ function newestFirst(a, b) {
   return a.start < b.start ? 1 : -1;
 }
 
-/** The trace of a signed call does not name the method, but the list of recent calls does. */
-function isSigned(item) {
-  return item.operation === 'signed call';
+/** The trace of a signed call, or of a call with a long key, does not name the method, but the list of recent calls does. */
+function lacksMethod(item) {
+  return ['signed call', 'Grains'].includes(item.operation);
 }
 
 function nameOfTrace({ kind, operation, requests }, method) {

@@ -37,6 +37,9 @@ internal sealed class DashboardPage(IBrowserContext window, Uri silo) : IAsyncDi
 
     public ILocator Answer => Page.Locator("#answer");
 
+    /// <summary>The mark of the shown trace in the list.</summary>
+    public ILocator Badge => Page.Locator("#trace-list [aria-selected=true] .anomalies");
+
     public ILocator Columns => Diagram.Locator(".band-name");
 
     public ILocator Caption => Page.Locator("#caption");
