@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Threading.Channels;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
