@@ -190,18 +190,22 @@ public sealed class TransactionTests
         Assert.IsType<FormatException>(logged.InnerException);
     }
 
-    [Fact]
-    public async Task A_chain_of_exceptions_that_would_overflow_the_stack_is_logged_in_part()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Of_too_many_nested_exceptions_only_the_innermost_is_logged(bool areBehindASibling)
     {
         using var log = new CapturedLog();
         using var factory = LoggerFactory.Create(logging => logging.AddProvider(log));
         Exception failure = new FormatException("root");
-        for (var i = 0; i < 100_000; i++)
+        for (var i = 0; i < 32; i++)
             failure = new TimeoutException("wrapped", failure);
+        if (areBehindASibling)
+            failure = new AggregateException(new FormatException("root"), failure);
 
         new FailureLog(new ManualTime(), factory.CreateLogger<FailureLog>()).Report("EscapingGrain/a.Add", failure);
 
-        Assert.Equal(32, (await log.LineAsync("root")).Split("wrapped").Length);
+        Assert.DoesNotContain("wrapped", await log.LineAsync("root"), StringComparison.Ordinal);
     }
 
     private static ReplicatedGrainTester Tester() => new(typeof(EscapingGrain));

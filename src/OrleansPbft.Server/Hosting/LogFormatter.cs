@@ -32,7 +32,9 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
             $"{DateTimeOffset.Now:HH:mm:ss} {level}: {logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)}";
 
         // The logger reuses its writer. So write nothing until all members of the exceptions have returned.
-        string[] lines = logEntry.Exception is { } failure ? [head, .. LinesOf(failure)] : [head];
+        string[] lines = logEntry.Exception is { } failure
+            ? [head, .. FailureLog.Flatten(failure).SelectMany(LinesOf)]
+            : [head];
         foreach (var line in lines)
             textWriter.WriteLine(TerminalWriter.EscapeLine(line.TrimEnd()));
     }
@@ -46,17 +48,12 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
         var frames = new StackTrace(failure, fNeedFileInfo: true).ToString().TrimEnd();
         var claimed = failure.StackTrace ?? "";
         var added = claimed.EndsWith(frames, StringComparison.Ordinal) ? claimed[..^frames.Length] : claimed;
-        IEnumerable<Exception> causes =
-            failure is AggregateException all ? all.InnerExceptions
-            : failure.InnerException is { } inner ? [inner]
-            : [];
         return
         [
             $" ---> {failure.GetType()}: {failure.Message} {added}",
             .. frames
                 .Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries)
                 .Select(static frame => $"   {frame.Trim()}"),
-            .. causes.SelectMany(LinesOf),
         ];
     }
 }

@@ -21,13 +21,25 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
 
     private const int MaxNameLength = 200;
 
-    // Loggers recurse into inner exceptions, so a grain's long chain of those could overflow the stack.
-    private const int MaxChainLength = 32;
+    private const int MaxExceptions = 32;
 
     private readonly Lock _gate = new();
     private readonly HashSet<(string Method, Type Exception)> _logged = [];
     private long _periodBegan;
     private long _suppressed;
+
+    /// <summary>Lists an exception and all its inner exceptions, depth first and without recursion.</summary>
+    public static IEnumerable<Exception> Flatten(Exception failure)
+    {
+        for (var pending = new Stack<Exception>([failure]); pending.TryPop(out var next); )
+        {
+            yield return next;
+            if (next is AggregateException all)
+                all.InnerExceptions.Reverse().ToList().ForEach(pending.Push);
+            else if (next.InnerException is { } inner)
+                pending.Push(inner);
+        }
+    }
 
     /// <summary>Logs the failure of an operation.</summary>
     public void Report(ReadOnlySpan<byte> operation, Exception failure)
@@ -47,12 +59,9 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
             return;
         if (call.Length > MaxNameLength)
             call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
-        List<Exception> chain = [cause];
-        while (chain[^1].InnerException is { } next)
-            chain.Add(next);
         try
         {
-            log.OperationFailed(call, LogLimiter.Describe(suppressed), chain.TakeLast(MaxChainLength).First());
+            log.OperationFailed(call, LogLimiter.Describe(suppressed), Limit(cause));
         }
         // The application's exception threw from its Message or ToString, which must not halt the replica.
         catch (AggregateException)
@@ -60,6 +69,12 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
             log.FailureNotLogged(call, cause.GetType().Name);
         }
     }
+
+    /// <summary>Loggers recurse into inner exceptions, so too many of those could overflow the stack.</summary>
+    private static Exception Limit(Exception failure) =>
+        Flatten(failure).Skip(MaxExceptions).Any()
+            ? Flatten(failure).First(static cause => cause.InnerException is null)
+            : failure;
 
     /// <summary>True for a deliberate refusal, whose message tells its caller all there is to know.</summary>
     private static bool IsExplained(Exception failure) =>
