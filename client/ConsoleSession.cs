@@ -10,7 +10,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     private KeyPair? _keys;
     private ClusterTarget? _keysOf;
     private ClusterTarget? _target;
-    private ClusterConnection? _connection;
+    private EpochFollower? _connection;
     private PbftClient? _client;
     private TimeSpan _timeout;
     private ClusterId? _cluster;
@@ -27,7 +27,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     {
         // Replace a lost connection, to learn at once whether the cluster is gone or a different cluster now has its
         // address.
-        if (_target != target || _timeout != timeout || !IsConnected)
+        if (_target?.Options != target.Options || _timeout != timeout || !IsConnected)
             await DisconnectAsync();
         if (_client is not null)
             return _client;
@@ -67,7 +67,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
 
     private KeyPair KeysOf(ClusterTarget target)
     {
-        if (_keys is null || _keysOf?.Folder != target.Folder || _keysOf?.KeyPath != target.KeyPath)
+        if (_keys is null || _keysOf?.KeyPath != target.KeyPath)
         {
             var keys = target.CreateKeys();
             _keys?.Dispose();

@@ -12,7 +12,7 @@ namespace OrleansPbft.Attacks;
 /// replicas must verify signatures and sign their replies.
 /// </remarks>
 internal sealed class FaultyClient(
-    ClusterConnection connection,
+    EpochFollower connection,
     KeyPair key,
     OperationAttack attack,
     OperationSource source

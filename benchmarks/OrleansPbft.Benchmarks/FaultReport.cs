@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Benchmarks;
 
@@ -23,7 +24,7 @@ internal sealed class FaultReport(Uri endpoint, int clients)
     public static async Task<int> RunAsync(Uri endpoint, int clients, int failures)
     {
         var report = new FaultReport(endpoint, clients);
-        await using var connection = await ClusterConnection.ConnectAsync(endpoint);
+        await using var connection = await ClusterTarget.Silo(endpoint).ConnectAsync();
         var prefix = $"faults/{Guid.NewGuid():N}/";
         var keys = Enumerable.Range(0, clients).Select(static _ => KeyPair.Create()).ToArray();
         var callers = Array.ConvertAll(keys, key =>
@@ -135,7 +136,7 @@ internal sealed class FaultReport(Uri endpoint, int clients)
 
     private async Task<long> ViewAsync() => (await StatusDocument.FetchAsync(endpoint)).View;
 
-    private async Task<int> CheckAsync(ClusterConnection connection, string prefix)
+    private async Task<int> CheckAsync(EpochFollower connection, string prefix)
     {
         using var keys = KeyPair.Create();
         await using var client = connection.CreateClient(keys);

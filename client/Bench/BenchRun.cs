@@ -17,7 +17,7 @@ internal sealed class BenchRun : IAsyncDisposable
     private readonly BenchOptions _options;
     private readonly ConsoleIo _io;
     private readonly TimeProvider _time = TimeProvider.System;
-    private readonly List<ClusterConnection> _connections = [];
+    private readonly List<EpochFollower> _connections = [];
     private readonly List<PbftClient> _clients = [];
     private readonly List<KeyPair> _keys = [];
 

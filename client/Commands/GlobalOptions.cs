@@ -49,14 +49,7 @@ internal sealed class GlobalOptions(TextWriter notices)
 
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
     /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
-    public ClusterTarget TargetOf(ParseResult parse) =>
-        ClusterOf(parse) with
-        {
-            KeyPath = ValueOf(parse, _key),
-            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it now has a new key."),
-        };
-
-    private ClusterTarget ClusterOf(ParseResult parse)
+    public ClusterTarget TargetOf(ParseResult parse)
     {
         var (endpoint, folder) = (ValueOf(parse, _endpoint), ValueOf(parse, _config));
         if (endpoint is not null && folder is not null)
@@ -69,9 +62,23 @@ internal sealed class GlobalOptions(TextWriter notices)
             (endpoint, folder) = (settings.Endpoint, settings.Folder);
         }
 
-        return folder is not null
-            ? ClusterTarget.Federation(folder)
-            : ClusterTarget.Silo([.. endpoint!.Split(',', StringSplitOptions.TrimEntries).Select(AddressOf)]);
+        var silos = folder is null
+            ? string.Join(
+                ',',
+                endpoint!.Split(',', StringSplitOptions.TrimEntries).Select(static silo => AddressOf(silo).AbsoluteUri)
+            )
+            : null;
+        return new(
+            new()
+            {
+                Endpoint = silos,
+                Folder = folder,
+                KeyFile = ValueOf(parse, _key),
+            }
+        )
+        {
+            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it now has a new key."),
+        };
     }
 
     /// <summary>Gets the silo's address, for commands that need a single silo.</summary>

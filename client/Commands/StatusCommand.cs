@@ -22,9 +22,7 @@ internal static class StatusCommand
             var every = parse.GetInterval(interval);
             var target = context.Options.TargetOf(parse);
             // The status needs no key, but only a member's key gets the names of methods.
-            var hasKey =
-                target.Folder is { } folder
-                && File.Exists(target.KeyPath ?? Path.Combine(folder, ConfigFolder.ClientKey));
+            var hasKey = target.Folder is not null && File.Exists(target.KeyPath);
             using var keys = hasKey ? target.CreateKeys() : null;
             if (parse.GetValue(watch))
             {

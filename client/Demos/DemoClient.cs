@@ -19,7 +19,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
     private readonly Dictionary<RequestId, Exchange> _exchanges = []; // guarded by _gate
     private Exchange? _current; // guarded by _gate
 
-    public DemoClient(ClusterConnection connection, TimeSpan timeout, TimeProvider time)
+    public DemoClient(EpochFollower connection, TimeSpan timeout, TimeProvider time)
     {
         _time = time;
         _client = connection.CreateClient(

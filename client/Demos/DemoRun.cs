@@ -1,4 +1,5 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
@@ -18,10 +19,7 @@ internal static class DemoRun
         CancellationToken cancellationToken
     )
     {
-        await using var connection = await ClusterConnection.ConnectAsync(
-            endpoint,
-            cancellationToken: cancellationToken
-        );
+        await using var connection = await ClusterTarget.Silo(endpoint).ConnectAsync(cancellationToken);
         await using var stage = new DemoStage(
             endpoint,
             connection,

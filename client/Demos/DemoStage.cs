@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 /// </summary>
 internal sealed class DemoStage(
     Uri endpoint,
-    ClusterConnection connection,
+    EpochFollower connection,
     Narrator narrator,
     TimeSpan requestTimeout,
     TimeProvider time

@@ -38,8 +38,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private volatile ClientContext _context;
     private EpochRoute _route;
 
-    // Set only by ConnectAsync. The client then owns the setup and the connection, and disposes of both.
-    private ClientSetup? _ownSetup;
+    // Set only by ConnectAsync. The client then owns the target and the connection, and disposes of both.
+    private ClusterTarget? _ownTarget;
     private int _isDisposed;
 
     /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
@@ -113,15 +113,15 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         CancellationToken cancellationToken = default
     )
     {
-        var setup = new ClientSetup(options);
+        var target = ClusterTarget.Load(options);
         try
         {
-            var cluster = setup.Cluster ?? await setup.AskSiloAsync(host: null, cancellationToken);
-            return new(setup.Connect(cluster, host: null), setup.Key, setup.Options, time: null) { _ownSetup = setup };
+            var connection = await target.ConnectAsync(cancellationToken);
+            return new(connection, target.Key, target.Options, time: null) { _ownTarget = target };
         }
         catch
         {
-            setup.Dispose();
+            target.Dispose();
             throw;
         }
     }
@@ -403,10 +403,10 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         await _reads.DisposeAsync();
         _polls.Dispose();
         _route.Mailboxes.Return(_keyPair);
-        if (_ownSetup is null)
+        if (_ownTarget is null)
             return;
         await _follower.DisposeAsync();
-        _ownSetup.Dispose();
+        _ownTarget.Dispose();
     }
 
     /// <summary>Switches to the replicas of a new epoch, and sends the unanswered requests to those replicas.</summary>

@@ -45,7 +45,7 @@ public static class PbftClientServiceCollectionExtensions
     /// <summary>Adds what web servers and silos have in common. The caller adds an <see cref="IPbftClient"/>.</summary>
     internal static void AddApplicationClient(this IServiceCollection services, Action<PbftClientOptions>? configure)
     {
-        if (services.Any(static service => service.ServiceType == typeof(ClientSetup)))
+        if (services.Any(static service => service.ServiceType == typeof(ClusterTarget)))
         {
             throw new InvalidOperationException(
                 "This host has a PBFT client already. For another key or cluster, use PbftClient.ConnectAsync."
@@ -54,12 +54,24 @@ public static class PbftClientServiceCollectionExtensions
 
         if (configure is not null)
             services.Configure(configure);
-        services.AddOptions().AddSingleton(LoadSetup).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
-        services.AddSingleton(static provider => provider.GetRequiredService<ApplicationConnection>().CreateClient());
+        services.AddOptions().AddSingleton(LoadTarget).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
+        services.AddSingleton(static provider => CreateClient(provider, isInClientGrain: false));
         services.AddHealthChecks().AddCheck<ClientHealthCheck>("pbft-client", failureStatus: null, tags: ["ready"]);
     }
 
-    private static ClientSetup LoadSetup(IServiceProvider host)
+    /// <summary>Makes a client on the connection that all clients of the host share.</summary>
+    internal static PbftClient CreateClient(IServiceProvider host, bool isInClientGrain)
+    {
+        var target = host.GetRequiredService<ClusterTarget>();
+        var options = target.Options with
+        {
+            IsInClientGrain = isInClientGrain,
+            CallIds = host.GetService<ICallIdGuard>(),
+        };
+        return host.GetRequiredService<EpochFollower>().CreateClient(target.Key, options);
+    }
+
+    private static ClusterTarget LoadTarget(IServiceProvider host)
     {
         var options = host.GetRequiredService<IOptions<PbftClientOptions>>().Value;
         return options is { Key: null, KeyFile: null, Folder: null }
@@ -67,24 +79,24 @@ public static class PbftClientServiceCollectionExtensions
                 "Set PbftClientOptions.Folder, or else KeyFile or Key, and give all processes of the application that key. "
                     + "Otherwise each would have a new key, and a call that is repeated with its id would execute again."
             )
-            : new(options with { SharesKey = true });
+            : ClusterTarget.Load(options with { SharesKey = true }, host);
     }
 
-    private static ApplicationConnection Connect(IServiceProvider host)
+    private static EpochFollower Connect(IServiceProvider host)
     {
-        var setup = host.GetRequiredService<ClientSetup>();
+        var target = host.GetRequiredService<ClusterTarget>();
         // Dependency injection cannot await, so asking a silo blocks once, while the host starts. Task.Run leaves the
         // caller's scheduler. A silo whose TLS handshakes need this service knows its cluster, and never blocks here.
-        var cluster = setup.Cluster
-            ?? Task.Run(() => setup.AskSiloAsync(host, CancellationToken.None)).GetAwaiter().GetResult();
-        return new(setup, setup.Connect(cluster, host), host.GetService<ICallIdGuard>());
+        return target.Connect(
+            target.Cluster ?? Task.Run(() => target.AskSiloAsync(CancellationToken.None)).GetAwaiter().GetResult()
+        );
     }
 
     /// <summary>Makes a wrong address or cluster file fail the host's start instead of the first request.</summary>
     private sealed class ConnectOnStart(IServiceProvider services) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken) =>
-            Task.FromResult(services.GetRequiredService<ApplicationConnection>());
+            Task.FromResult(services.GetRequiredService<EpochFollower>());
 
         public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
     }

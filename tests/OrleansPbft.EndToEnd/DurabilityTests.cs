@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -25,10 +26,7 @@ public sealed class DurabilityTests : IDisposable
         {
             await using var silo = await SiloProcess.StartAsync(Settings);
             using var key = KeyPair.Create();
-            await using var connection = await ClusterConnection.ConnectAsync(
-                silo.Address,
-                cancellationToken: Cancelled
-            );
+            await using var connection = await ClusterTarget.Silo(silo.Address).ConnectAsync(Cancelled);
             await using var client = connection.CreateClient(key);
             var store = new KeyValueClient(client);
             for (var i = 0; i < 20; i++)

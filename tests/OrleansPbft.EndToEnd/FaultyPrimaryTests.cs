@@ -1,5 +1,6 @@
 using System.Text;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -32,10 +33,9 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
     public async Task Clients_get_all_their_answers_in_spite_of_a_faulty_primary(string mode, bool isDeposed)
     {
         var endpoint = fixture.Silo.Address;
-        await using var connection = await ClusterConnection.ConnectAsync(
-            endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         using var keys = KeyPair.Create(); // shared by all clients, because the censor fault targets a single key
         var before = await StatusDocument.FetchAsync(endpoint, TestContext.Current.CancellationToken);
         var primary = (int)(before.View % before.N);
@@ -76,7 +76,7 @@ public sealed class FaultyPrimaryTests(FaultyPrimaryTests.QuickSilo fixture)
         await AllInOneStateAsync(endpoint).InTime();
     }
 
-    private async Task IncrementAsync(ClusterConnection connection, KeyPair keys, string prefix, int client, int times)
+    private async Task IncrementAsync(EpochFollower connection, KeyPair keys, string prefix, int client, int times)
     {
         await using var session = connection.CreateClient(keys, new() { RequestTimeout = SafetyNet.Limit });
         for (var i = 0; i < times; i++)

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -62,7 +63,7 @@ public sealed class NetworkTests(NetworkTests.ProxiedFederation fixture) : IClas
 
         Network.Part([0, 1]);
         using var keys = KeyFile.Load(Federation.PathOf("client", ConfigFolder.ClientKey));
-        await using var connection = new ClusterConnection(Federation.File, keys);
+        await using var connection = FederationTransport.Connect(Federation.File, keys, new());
         await using var client = connection.CreateClient(keys, new() { RequestTimeout = TimeSpan.FromSeconds(3) });
         await Assert.ThrowsAsync<PbftTimeoutException>(() =>
             new KeyValueClient(client).PutAsync(

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using System.Net.WebSockets;
+using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -66,7 +67,7 @@ public sealed class ProcessTests(SharedSilos silos)
     {
         await using var silo = await SiloProcess.StartAsync();
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(silo.Address, cancellationToken: Cancelled);
+        await using var connection = await ClusterTarget.Silo(silo.Address).ConnectAsync(Cancelled);
         await using var client = connection.CreateClient(key);
         await new KeyValueClient(client).IncrementAsync("n", 1, Cancelled);
 
@@ -244,7 +245,7 @@ public sealed class ProcessTests(SharedSilos silos)
     {
         var silo = await silos.GetAsync();
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(silo.Address, cancellationToken: Cancelled);
+        await using var connection = await ClusterTarget.Silo(silo.Address).ConnectAsync(Cancelled);
         await using var client = connection.CreateClient(key);
         var store = new KeyValueClient(client);
         await store.IncrementAsync("beside garbage", 1, Cancelled);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Storage;
@@ -179,7 +180,7 @@ public sealed class StorageTests
     private sealed class Values : IAsyncDisposable
     {
         private readonly KeyPair _keys;
-        private readonly ClusterConnection _connection;
+        private readonly EpochFollower _connection;
         private readonly PbftClient _client;
         private readonly KeyValueClient _store;
         private int _count;

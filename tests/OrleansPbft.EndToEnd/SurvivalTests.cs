@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
@@ -35,7 +36,7 @@ public sealed class SurvivalTests : IDisposable
         try
         {
             var address = silo.Address;
-            await using var connection = await ClusterConnection.ConnectAsync(address, cancellationToken: Cancelled);
+            await using var connection = await ClusterTarget.Silo(address).ConnectAsync(Cancelled);
             var calls = Enumerable.Range(0, Clients).Select(i => CallAsync(connection, i)).ToArray();
             for (var kill = 0; kill < Kills; kill++)
             {
@@ -58,7 +59,7 @@ public sealed class SurvivalTests : IDisposable
     }
 
     /// <summary>The counter of each client shows what was acknowledged to it.</summary>
-    private async Task CheckAsync(ClusterConnection connection)
+    private async Task CheckAsync(EpochFollower connection)
     {
         using var key = KeyPair.Create();
         await using var checking = connection.CreateClient(key);
@@ -93,7 +94,7 @@ public sealed class SurvivalTests : IDisposable
     }
 
     /// <summary>One client with several calls in flight. It waits for each until it succeeds.</summary>
-    private async Task CallAsync(ClusterConnection connection, int number)
+    private async Task CallAsync(EpochFollower connection, int number)
     {
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key, new() { RequestTimeout = Timeout.InfiniteTimeSpan });

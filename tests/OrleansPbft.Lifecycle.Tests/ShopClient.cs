@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Orleans.Streams;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
 using Shops;
@@ -25,7 +26,7 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
     private readonly KeyPair _key;
     private readonly ClientRecords _records;
     private readonly Gate _gate;
-    private readonly ClusterConnection _connection;
+    private readonly EpochFollower _connection;
     private readonly ConcurrentQueue<PbftClient> _sessions = [];
     private readonly CancellationTokenSource _ended = new();
 
@@ -35,7 +36,11 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
         _key = key;
         _records = records;
         _gate = gate;
-        _connection = new(cluster, key, new() { MaxReconnectAfter = TimeSpan.FromMilliseconds(500) });
+        _connection = FederationTransport.Connect(
+            cluster,
+            key,
+            new() { MaxReconnectAfter = TimeSpan.FromMilliseconds(500) }
+        );
         Session = OpenSession();
     }
 

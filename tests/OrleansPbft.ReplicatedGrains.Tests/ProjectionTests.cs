@@ -451,7 +451,7 @@ public sealed class ProjectionTests : IAsyncDisposable
             return Task.CompletedTask;
         });
         await member.StartAsync(Cancelled);
-        await using var connection = new ClusterConnection(new Uri(member.Urls.Single()), client.Cluster);
+        await using var connection = ClusterTarget.Silo(new(member.Urls.Single())).Connect(client.Cluster);
         await using var misdirected = connection.CreateClient(key);
         var configured = misdirected;
 

@@ -17,7 +17,7 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
 
     private readonly List<ChildProcess> _silos = [];
     private readonly HashSet<Delegate> _prepared = [];
-    private ClusterConnection? _connection;
+    private EpochFollower? _connection;
     private PbftClient? _client;
 
     /// <summary>The name of <see cref="FounderKey"/> on the list of clients.</summary>

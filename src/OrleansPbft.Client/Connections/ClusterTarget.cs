@@ -3,76 +3,86 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Says how to reach a cluster: through silos that each give access to all replicas, or through a client folder that
-/// lists the replicas of a federation. That folder has the client's key and the cluster file.
-/// </summary>
-internal sealed record ClusterTarget
+/// <summary>Reaches the replicas through the gateway grains of an Orleans cluster.</summary>
+internal interface IClusterGateway
 {
-    private ClusterTarget() { }
+    /// <summary>Asks a silo which cluster it serves.</summary>
+    Task<ClusterInfo> DescribeAsync(ClusterTarget target, CancellationToken cancellationToken);
 
-    /// <summary>The address of the first silo; null for a federation.</summary>
-    public Uri? Endpoint => Silos is [var first, ..] ? first : null;
+    EpochFollower Connect(ClusterInfo cluster, ClusterTarget target);
+}
 
-    /// <summary>
-    /// The addresses of silos that are one Orleans cluster. If one does not answer, the next one is asked.
-    /// </summary>
-    private Uri[] Silos { get; init; } = [];
+/// <summary>
+/// Where a client's cluster is, and which key signs. Every connection of an application or the console begins here. It
+/// goes to silos that each reach all replicas, through Orleans, or to every replica that a federation's folder lists.
+/// </summary>
+internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
+{
+    private readonly Uri[] _silos = [.. (options.Endpoint?.Split(',') ?? []).Select(ParseSilo)];
+    private KeyPair? _ownKey;
 
-    /// <summary>The client folder of a federation. Null if the target is given by silo addresses.</summary>
-    public string? Folder { get; private init; }
+    public PbftClientOptions Options => options;
 
-    /// <summary>The client's key file, which is created if it is missing; null for the default key.</summary>
-    public string? KeyPath { get; init; }
+    /// <summary>The services of the client's host; null if it has none.</summary>
+    public IServiceProvider? Host { get; private init; }
 
     /// <summary>Called with the path after a missing key file was created, which may be due to a typing error.</summary>
     public Action<string>? OnKeyCreated { get; init; }
 
-    public string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
+    /// <summary>The address of the first silo; null if the options name none.</summary>
+    public Uri? Endpoint => _silos.FirstOrDefault();
+
+    public string? Folder => options.Folder;
+
+    /// <summary>The key that <see cref="Load"/> has found.</summary>
+    public KeyPair Key => options.Key ?? _ownKey ?? throw new InvalidOperationException("No key was loaded.");
+
+    /// <summary>The file that has the key; null if the key is only in memory.</summary>
+    public string? KeyPath =>
+        options is { Key: null, KeyFile: null, Folder: { } folder }
+            ? Path.Combine(folder, ConfigFolder.ClientKey)
+            : options.KeyFile;
+
+    /// <summary>The cluster that the options or the folder describe; null if a silo must be asked.</summary>
+    public ClusterInfo? Cluster => field ??= Folder is null ? options.Cluster : new(LoadFile());
 
     /// <summary>A short display name: the silo's host and port, or the folder.</summary>
-    public string Name => Endpoint?.Authority ?? Folder!;
+    public string Name => Endpoint?.Authority ?? Folder ?? "The silo";
 
-    public static ClusterTarget Silo(params Uri[] silos) => new() { Silos = silos };
+    private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 
-    public static ClusterTarget Federation(string folder) => new() { Folder = folder };
+    public static ClusterTarget Silo(Uri silo) => new(new() { Endpoint = silo.AbsoluteUri });
 
-    /// <summary>Returns the target that the options name; null if they have neither an endpoint nor a folder.</summary>
-    /// <exception cref="ArgumentException">The endpoint or the folder is invalid.</exception>
-    public static ClusterTarget? Of(PbftClientOptions options)
+    public static ClusterTarget Federation(string folder) => new(new() { Folder = folder });
+
+    /// <summary>Checks and copies an application's options, and loads its key. Only such a target needs disposal.</summary>
+    /// <exception cref="ArgumentException">The options are invalid. No file has been created.</exception>
+    public static ClusterTarget Load(PbftClientOptions options, IServiceProvider? host = null)
     {
-        if (options.Folder is not { } folder)
-            return options.Endpoint is { } silos ? Silo([.. silos.Split(',').Select(ParseSilo)]) : null;
-        var target = Federation(folder);
-        return File.Exists(target.ClusterPath)
-            ? target
-            : throw new ArgumentException(DescribeMissing(target.ClusterPath), nameof(options));
-
-        static Uri ParseSilo(string address) =>
-            Uri.TryCreate(address.Trim(), UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
-                ? uri
-                : throw new ArgumentException(
-                    $"The Endpoint '{address}' is no address such as http://127.0.0.1:5080. For a client folder, set Folder instead.",
-                    nameof(options)
-                );
+        ArgumentNullException.ThrowIfNull(options);
+        if (options.Problems() is { Count: > 0 } problems)
+            throw new ArgumentException(string.Join(' ', problems), nameof(options));
+        if (options is { Endpoint: null, Folder: null, Gateway: null })
+            throw new ArgumentException(
+                "Say where the cluster is: set PbftClientOptions.Endpoint or Folder, or call UseOrleans.",
+                nameof(options)
+            );
+        var target = new ClusterTarget(options with { Transport = options.Transport with { } }) { Host = host };
+        if (target.Folder is not null && !File.Exists(target.ClusterPath))
+            throw new ArgumentException(DescribeMissing(target.ClusterPath), nameof(options));
+        target._ownKey = options.Key is null ? target.CreateKeys() : null;
+        return target;
     }
 
-    /// <summary>
-    /// Compares the silos, the folder and the key file. The interactive console keeps its connection as long as
-    /// consecutive commands have equal targets.
-    /// </summary>
-    public bool Equals(ClusterTarget? other) =>
-        other is not null && Folder == other.Folder && KeyPath == other.KeyPath && Silos.SequenceEqual(other.Silos);
+    /// <summary>Gets <see cref="Cluster"/>, or else asks a silo.</summary>
+    public async Task<ClusterInfo> DescribeAsync(CancellationToken cancellationToken) =>
+        Cluster ?? await AskSiloAsync(cancellationToken);
 
-    public override int GetHashCode() => HashCode.Combine(Folder, Endpoint);
-
-    /// <summary>Describes the cluster, from the silo's answer or from the file in the folder.</summary>
-    public async Task<ClusterInfo> DescribeAsync(CancellationToken cancellationToken)
-    {
-        if (Endpoint is not null)
-            return await AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
-        return new(LoadFile());
-    }
+    /// <summary>Asks a silo which cluster it serves. That silo is trusted to name the replicas' keys.</summary>
+    /// <exception cref="PbftConnectionException">No silo answers, or the answer describes no cluster.</exception>
+    public Task<ClusterInfo> AskSiloAsync(CancellationToken cancellationToken) =>
+        options.Gateway?.DescribeAsync(this, cancellationToken)
+        ?? AskAnyAsync(ClusterInfo.FetchAsync, cancellationToken);
 
     /// <summary>
     /// Updates a federation's cluster file with the newer epochs that any of its silos can prove. The certificates are
@@ -84,41 +94,69 @@ internal sealed record ClusterTarget
         return await FollowAsync(LoadFile(), keys, cancellationToken);
     }
 
-    /// <summary>
-    /// Loads the client's key from <see cref="KeyPath"/>, or else from the folder. Without either, creates a new key.
-    /// </summary>
+    /// <summary>Loads the key at <see cref="KeyPath"/>, or else makes a new key. The caller disposes of it.</summary>
     /// <exception cref="System.Security.Cryptography.CryptographicException">
     /// The key file can be read by others, or has no key.
     /// </exception>
     public KeyPair CreateKeys()
     {
-        if (KeyPath is null)
-            return Folder is null
-                ? KeyPair.Create()
-                : KeyFile.Load(Existing(Path.Combine(Folder, ConfigFolder.ClientKey)));
-        var isNew = !File.Exists(KeyPath);
-        var keys = KeyFile.LoadOrCreate(KeyPath);
+        if (options.KeyFile is not { } path)
+            return KeyPath is null ? KeyPair.Create() : KeyFile.Load(Existing(KeyPath));
+        var isNew = !File.Exists(path);
+        var keys = KeyFile.LoadOrCreate(path);
         if (isNew)
-            OnKeyCreated?.Invoke(KeyPath);
+            OnKeyCreated?.Invoke(path);
         return keys;
     }
 
-    /// <summary>Makes a connection for clients with this key.</summary>
-    /// <param name="keys">The result of <see cref="CreateKeys"/>. Only a federation needs it.</param>
-    public ClusterConnection Connect(
+    /// <summary>Prepares a connection to the cluster that <see cref="DescribeAsync"/> finds.</summary>
+    public async Task<EpochFollower> ConnectAsync(CancellationToken cancellationToken = default) =>
+        Connect(await DescribeAsync(cancellationToken));
+
+    /// <summary>Prepares a connection, which opens with its first request.</summary>
+    /// <param name="keys">The key that a federation's replicas answer; null for <see cref="Key"/>.</param>
+    /// <param name="verifier">Several connections of a process can share it.</param>
+    public EpochFollower Connect(
         ClusterInfo cluster,
-        KeyPair? keys,
+        KeyPair? keys = null,
         SignatureVerifier? verifier = null,
-        WebSocketTransportOptions? transport = null
-    ) =>
-        Endpoint is not null
-            ? new(Endpoint, cluster, (transport ?? new()) with { OtherSilos = Silos[1..] }, verifier)
-            : new(cluster.History ?? LoadFile(), keys!, transport, verifier, path: ClusterPath);
+        TimeProvider? time = null
+    )
+    {
+        if (options.Gateway is { } gateway)
+            return gateway.Connect(cluster, this);
+        if (Endpoint is not { } first)
+            return FederationTransport.Connect(
+                cluster.History ?? LoadFile(),
+                keys ?? Key,
+                options.Transport,
+                verifier,
+                time,
+                SaveEpoch
+            );
+        var transport = options.Transport with { OtherSilos = _silos[1..] };
+        return new(
+            cluster,
+            (follower, epoch) => new WebSocketClientTransport(first, epoch, transport, time) { Follower = follower },
+            verifier ?? new(new()),
+            time
+        )
+        {
+            Sources = [.. _silos.Select(EpochSources.OfSilo)],
+        };
+    }
+
+    /// <summary>Saves a new epoch in the folder. If that fails, the next run fetches and verifies it again.</summary>
+    public void SaveEpoch(ClusterInfo epoch)
+    {
+        if (Folder is not null)
+            epoch.History?.TryUpdate(ClusterPath);
+    }
 
     /// <summary>Asks one silo after another, until one answers.</summary>
     public async Task<T> AskAnyAsync<T>(Func<Uri, CancellationToken, Task<T>> ask, CancellationToken cancellationToken)
     {
-        foreach (var silo in Silos[..^1])
+        foreach (var silo in _silos[..^1])
         {
             try
             {
@@ -130,7 +168,7 @@ internal sealed record ClusterTarget
             }
         }
 
-        return await ask(Silos[^1], cancellationToken);
+        return await ask(_silos[^1], cancellationToken);
     }
 
     /// <summary>
@@ -146,6 +184,15 @@ internal sealed record ClusterTarget
     }
 
     public ClusterFile LoadFile() => ClusterFile.LoadOwn(Existing(ClusterPath));
+
+    public void Dispose() => _ownKey?.Dispose();
+
+    private static Uri ParseSilo(string address) =>
+        Uri.TryCreate(address.Trim(), UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
+            ? uri
+            : throw new ArgumentException(
+                $"The Endpoint '{address}' is no address such as http://127.0.0.1:5080. For a client folder, set Folder instead."
+            );
 
     private static string Existing(string path) =>
         File.Exists(path) ? path : throw new FileNotFoundException(DescribeMissing(path), path);

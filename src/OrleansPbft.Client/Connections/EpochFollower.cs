@@ -11,8 +11,8 @@ internal sealed record EpochRoute(ClusterInfo Cluster, IClientTransport Transpor
 internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationToken cancellationToken);
 
 /// <summary>
-/// Verifies the certificates of new epochs, and moves all clients of one connection to the replicas of the newest
-/// verified epoch (ADR 0049). Thread-safe.
+/// A connection to one cluster, which any number of clients can share. It verifies the certificates of new epochs, and
+/// moves its clients to the replicas of the newest verified epoch (ADR 0049). Thread-safe.
 /// </summary>
 internal sealed class EpochFollower : IAsyncDisposable
 {
@@ -40,6 +40,13 @@ internal sealed class EpochFollower : IAsyncDisposable
 
     public EpochRoute Current => _current;
 
+    public ClusterInfo Cluster => _current.Cluster;
+
+    public IClientTransport Transport => _current.Transport;
+
+    /// <summary>The client key in the TLS certificate; null outside a federation.</summary>
+    public PublicKey? ProvenKey { get; init; }
+
     /// <summary>
     /// Called after <see cref="FollowAsync"/> has verified and entered a newer epoch. The callback must not throw.
     /// </summary>
@@ -50,6 +57,16 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// <see cref="Receipt"/> includes those certificates, to link its signers to the first configuration.
     /// </summary>
     public IReadOnlyList<EpochSource> Sources { get; init; } = [];
+
+    /// <summary>Creates a client. Disposing of it leaves this connection open, and the key usable.</summary>
+    /// <param name="options">Only the time-outs and limits are used.</param>
+    public PbftClient CreateClient(KeyPair keys, PbftClientOptions? options = null) =>
+        ProvenKey is not { } proven || keys.PublicKey == proven
+            ? new(this, keys, options, _time)
+            : throw new ArgumentException(
+                "This connection has another key. Make a connection for each key.",
+                nameof(keys)
+            );
 
     /// <summary>Calls <paramref name="listener"/> with the current epoch, and with each later one.</summary>
     public void Add(Action<EpochRoute> listener)

@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -35,6 +37,27 @@ internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
             ),
         ];
     }
+
+    /// <summary>Prepares a connection that follows the federation from the newest epoch in a trusted cluster file.</summary>
+    /// <param name="keys">The replicas reply only to this client. Dispose of it after the connection.</param>
+    public static EpochFollower Connect(
+        ClusterFile file,
+        KeyPair keys,
+        WebSocketTransportOptions options,
+        SignatureVerifier? verifier = null,
+        TimeProvider? time = null,
+        Action<ClusterInfo>? onFollowed = null
+    ) =>
+        new(
+            new(file),
+            (follower, epoch) => new FederationTransport(follower, epoch, keys, options, time ?? TimeProvider.System),
+            verifier ?? new(new()),
+            time
+        )
+        {
+            ProvenKey = keys.PublicKey,
+            OnFollowed = onFollowed,
+        };
 
     public TransportState State =>
         _isClosed ? TransportState.Closed

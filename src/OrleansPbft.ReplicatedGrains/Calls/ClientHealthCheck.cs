@@ -6,12 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Checks that a quorum of replicas answers the application's client.</summary>
-internal sealed class ClientHealthCheck(
-    IPbftClient client,
-    IServiceProvider host,
-    ApplicationConnection connection,
-    ClientSetup setup
-) : IHealthCheck
+internal sealed class ClientHealthCheck(IPbftClient client, EpochFollower connection, ClusterTarget target)
+    : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(
         HealthCheckContext context,
@@ -29,10 +25,10 @@ internal sealed class ClientHealthCheck(
                     .QueryAsync([new ReadMember(configuration.Members[0].Name).Encode()], cancellationToken);
             }
             // A cluster without a configuration is a local cluster, so its one process is asked.
-            else if ((await setup.AskSiloAsync(host, cancellationToken)).Id != cluster.Id)
+            else if ((await target.AskSiloAsync(cancellationToken)).Id != cluster.Id)
             {
                 return HealthCheckResult.Unhealthy(
-                    $"{setup.Target?.Name ?? "The silo"} now serves another cluster. Restart this application."
+                    $"{target.Name} now serves another cluster. Restart this application."
                 );
             }
 

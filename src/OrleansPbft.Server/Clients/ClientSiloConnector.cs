@@ -1,17 +1,13 @@
 using System.Threading.Channels;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
 /// <summary>Connects the client grains of a silo that has no replica. All sign with the application's key.</summary>
-internal sealed class ClientSiloConnector(
-    ApplicationConnection connection,
-    SiloApplication application,
-    IGrainFactory grains
-) : IClientConnector
+internal sealed class ClientSiloConnector(IServiceProvider host, SiloApplication application, IGrainFactory grains)
+    : IClientConnector
 {
     public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) =>
-        new(connection.CreateClient(isInClientGrain: true));
+        new(PbftClientServiceCollectionExtensions.CreateClient(host, isInClientGrain: true));
 
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
         new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), application.Client.Key)

@@ -1,6 +1,6 @@
 using Orleans.Metadata;
 using Orleans.Runtime.Placement;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -27,7 +27,7 @@ internal sealed class GatewayPlacement : PlacementStrategy
     }
 
     /// <summary>Puts consecutive grain keys on different silos, so that a caller fails over by counting up.</summary>
-    internal sealed class Director(ReplicaSilos silos, ApplicationConnection connection) : IPlacementDirector
+    internal sealed class Director(ReplicaSilos silos, EpochFollower connection) : IPlacementDirector
     {
         public Task<SiloAddress> OnAddActivation(
             PlacementStrategy strategy,

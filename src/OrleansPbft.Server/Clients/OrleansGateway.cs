@@ -18,9 +18,9 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
     /// <summary>True if the replicas are in the Orleans cluster of the client's own host.</summary>
     public bool IsOfHost => given is null;
 
-    public async Task<ClusterInfo> DescribeAsync(IServiceProvider? host, CancellationToken cancellationToken)
+    public async Task<ClusterInfo> DescribeAsync(ClusterTarget target, CancellationToken cancellationToken)
     {
-        var json = await AskAnyAsync(OrleansOf(host), static gateway => gateway.Describe())
+        var json = await AskAnyAsync(OrleansOf(target.Host), static gateway => gateway.Describe())
             .WaitAsync(cancellationToken);
         return ClusterInfo.TryParse(Encoding.UTF8.GetBytes(json), out var cluster, out var problem)
             ? cluster
@@ -30,11 +30,11 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
             );
     }
 
-    public EpochFollower Connect(ClusterInfo cluster, ClientSetup setup, IServiceProvider? host)
+    public EpochFollower Connect(ClusterInfo cluster, ClusterTarget target)
     {
         if (cluster.Configuration?.Access == AccessMode.Listed)
             throw new ArgumentException($"The cluster {cluster.Id} is a federation, so leave UseOrleans out.");
-        var orleans = OrleansOf(host);
+        var (host, orleans) = (target.Host, OrleansOf(target.Host));
         var silo = IsOfHost ? host!.GetService<SiloApplication>() : null;
         var silos = silo is null ? null : host!.GetRequiredService<ReplicaSilos>();
         var connection = new EpochFollower(
@@ -50,7 +50,7 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
         )
         {
             Sources = [(from, _) => GetEpochsAsync(orleans, from)],
-            OnFollowed = setup.OnFollowed,
+            OnFollowed = target.SaveEpoch,
         };
         if (silo is not null)
             host!.GetService<CurrentEpoch>()?.Subscribe(connection);

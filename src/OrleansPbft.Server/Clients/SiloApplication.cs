@@ -5,7 +5,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>Says that this silo belongs to an application whose silos all sign their calls with one key.</summary>
-internal sealed record SiloApplication(ClientSetup Client) : IGrainPropertiesProvider
+internal sealed record SiloApplication(ClusterTarget Client) : IGrainPropertiesProvider
 {
     /// <summary>The grain property with which a silo publishes the id of that key in Orleans' manifest.</summary>
     public const string KeyProperty = "pbft-application-key";

@@ -25,7 +25,7 @@ internal sealed class SiloClients(
     private readonly Lazy<GrainClient>? _application = application is null
         ? null
         : new Lazy<GrainClient>(() => new(cluster.OpenSession("application", application.Client.Key)));
-    private readonly ClientSetup? _setup = application?.Client;
+    private readonly KeyPair? _applicationKey = application?.Client.Key;
     private uint _turn;
 
     /// <summary>
@@ -41,7 +41,7 @@ internal sealed class SiloClients(
     public GrainClient Application => _application?.Value ?? Grains;
 
     /// <summary>The key with which <see cref="Application"/> signs.</summary>
-    public KeyPair ApplicationKey => _setup?.Key ?? callerKey.Keys;
+    public KeyPair ApplicationKey => _applicationKey ?? callerKey.Keys;
 
     /// <summary>Calls the configuration service. Not available in a local cluster.</summary>
     public ConfigurationClient Configuration => _configuration.Value;

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -14,7 +15,7 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
 {
     private readonly KeyPair _key;
     private readonly PbftClientOptions _options;
-    private readonly Lazy<ClusterConnection> _connection;
+    private readonly Lazy<EpochFollower> _connection;
     private readonly ConcurrentQueue<PbftClient> _sessions = [];
 
     public FederationConnector(
@@ -33,14 +34,14 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
                 new WebSocketTransportOptions().MaxSilence,
                 epochs.Cluster.Options.RequestTimeout
             );
-            var connection = new ClusterConnection(
+            var connection = FederationTransport.Connect(
                 folder.File,
                 _key,
                 new() { MaxSilence = silence },
                 epochs.Cluster.Signatures,
                 time
             );
-            epochs.Subscribe(connection.Follower);
+            epochs.Subscribe(connection);
             return connection;
         });
     }

@@ -47,7 +47,7 @@ public static class PbftClientSiloExtensions
         builder.Services.AddApplicationClient(configure);
         builder.Services.AddInjectedClient();
         builder.Services.AddSingleton(provider =>
-            LoadApplication(provider.GetRequiredService<ClientSetup>(), replicas?.Folder)
+            LoadApplication(provider.GetRequiredService<ClusterTarget>(), replicas?.Folder)
         );
         builder.Services.AddSingleton<IGrainPropertiesProvider>(static provider =>
             provider.GetRequiredService<SiloApplication>()
@@ -111,7 +111,7 @@ public static class PbftClientSiloExtensions
     }
 
     /// <param name="member">The folder of this silo's replica; null if it has none.</param>
-    private static SiloApplication LoadApplication(ClientSetup client, ReplicaFolder? member)
+    private static SiloApplication LoadApplication(ClusterTarget client, ReplicaFolder? member)
     {
         var application = new SiloApplication(client);
         if (!application.HasReplicasInOrleansCluster)

@@ -113,7 +113,7 @@ public static class PbftEndpoints
         if (address.Host is "0.0.0.0" or "[::]")
             address.Host = "localhost";
         using var keys = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(address.Uri);
+        await using var connection = await ClusterTarget.Silo(address.Uri).ConnectAsync();
         await using var client = cluster.Verifier.Allows(keys.PublicKey.ClientId)
             ? connection.CreateClient(keys)
             : null;

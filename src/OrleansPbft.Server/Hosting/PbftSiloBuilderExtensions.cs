@@ -167,7 +167,7 @@ public static class PbftSiloBuilderExtensions
             static provider => provider.GetRequiredService<SiloApplication>().Client.Key.Certificate,
             static provider =>
                 provider.GetRequiredService<SiloApplication>().HasReplicasInOrleansCluster
-                    ? provider.GetRequiredService<ApplicationConnection>().Cluster.Membership
+                    ? provider.GetRequiredService<EpochFollower>().Cluster.Membership
                     : null
         );
     }

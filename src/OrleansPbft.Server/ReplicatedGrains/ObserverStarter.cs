@@ -19,7 +19,7 @@ internal sealed class ObserverStarter(
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
     {
         var cluster = services.GetService<CurrentEpoch>()?.Cluster.Info
-            ?? services.GetRequiredService<ApplicationConnection>().Cluster;
+            ?? services.GetRequiredService<EpochFollower>().Cluster;
         if (
             cluster.Services.Contains(GrainCall.Service)
             && classes.All.Any(static grain => grain.Methods.Any(static entry => entry.Method.TakesObservers))

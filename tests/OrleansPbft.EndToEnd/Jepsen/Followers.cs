@@ -3,6 +3,7 @@ using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Streams;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -12,7 +13,7 @@ namespace OrleansPbft.EndToEnd.Jepsen;
 internal sealed class Followers : IAsyncObserver<KeyValuePair<string, long>>, IAsyncDisposable
 {
     private readonly KeyPair _key;
-    private readonly ClusterConnection _connection;
+    private readonly EpochFollower _connection;
     private readonly PbftClient _client;
     private readonly IHost _host;
     private readonly ConcurrentDictionary<string, long> _counters = [];

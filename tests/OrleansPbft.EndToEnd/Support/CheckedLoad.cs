@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
@@ -22,7 +23,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
 
     private readonly string _name = $"load-{Guid.NewGuid():N}"[..13];
     private readonly KeyPair _keys;
-    private readonly ClusterConnection _connection;
+    private readonly EpochFollower _connection;
     private readonly CheckedCounter[] _counters;
     private readonly ConcurrentDictionary<string, Put> _puts = new(StringComparer.Ordinal);
     private readonly CancellationTokenSource _end = new();
@@ -39,7 +40,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
     /// <param name="keys">The key of all clients.</param>
     /// <param name="clients">How many there are.</param>
     /// <param name="options">The options of each.</param>
-    public CheckedLoad(ClusterConnection connection, KeyPair keys, int clients, PbftClientOptions options)
+    public CheckedLoad(EpochFollower connection, KeyPair keys, int clients, PbftClientOptions options)
     {
         (_keys, _connection) = (keys, connection);
         _counters = [.. Enumerable.Range(0, Counters).Select(i => new CheckedCounter($"{_name}/counter/{i}"))];

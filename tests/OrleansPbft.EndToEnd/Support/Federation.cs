@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text.Json;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Tests;
@@ -321,14 +322,15 @@ internal sealed class Federation : IAsyncDisposable
     }
 
     /// <summary>Connects as a client that knows only the founding document, and where Orleans silos may be.</summary>
-    public ClusterConnection Connect(KeyPair keys) =>
-        Silos is null
-            ? new(File, keys, new() { MaxReconnectAfter = TimeSpan.FromSeconds(1) })
-            : new(
-                Silos[0],
-                new(File.Current),
-                new() { OtherSilos = Silos[1..], MaxReconnectAfter = TimeSpan.FromSeconds(1) }
+    public EpochFollower Connect(KeyPair keys)
+    {
+        var transport = new WebSocketTransportOptions { MaxReconnectAfter = TimeSpan.FromSeconds(1) };
+        return Silos is null
+            ? FederationTransport.Connect(File, keys, transport)
+            : new ClusterTarget(new() { Endpoint = string.Join<Uri>(',', Silos), Transport = transport }).Connect(
+                new(File.Current)
             );
+    }
 
     /// <summary>The cluster, up to the newest epoch that a running silo has entered.</summary>
     public ClusterFile Newest() => NewestOf(_silos.Keys);

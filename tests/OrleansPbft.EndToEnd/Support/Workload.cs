@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -12,7 +13,7 @@ internal abstract class Workload : IAsyncDisposable
     private readonly History _history;
     private readonly PbftClientOptions _options;
     private readonly KeyPair _keys;
-    private readonly ClusterConnection _connection;
+    private readonly EpochFollower _connection;
     private readonly CancellationTokenSource _end = new();
     private readonly Lock _gate = new();
     private Task[] _processes = [];

@@ -34,7 +34,7 @@ public sealed class ClientKeyTests : IDisposable
         await using var session = new ConsoleSession(TextWriter.Null);
         foreach (var (path, expected) in new[] { (first, client.Id), (second, key.ClientId) })
         {
-            var target = ClusterTarget.Silo(new Uri(cluster.Address)) with { KeyPath = path };
+            var target = new ClusterTarget(new() { Endpoint = cluster.Address, KeyFile = path });
             var connected = await session.ConnectAsync(
                 target,
                 TimeSpan.FromMinutes(1),

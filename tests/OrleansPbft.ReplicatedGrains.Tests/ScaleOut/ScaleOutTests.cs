@@ -185,7 +185,7 @@ public sealed class ScaleOutTests : IDisposable
             {
                 using var host = TestHost.BuildSilo(configure);
                 host.Get<SiloApplication>();
-                host.Get<ApplicationConnection>();
+                host.Get<EpochFollower>();
             });
             Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
         }

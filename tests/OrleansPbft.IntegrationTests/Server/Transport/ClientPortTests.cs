@@ -33,10 +33,9 @@ public sealed class ClientPortTests
     public async Task Many_clients_share_one_connection()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            port.Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(port.Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         var keys = Enumerable.Range(0, 16).Select(static _ => KeyPair.Create()).ToArray();
         var clients = keys.Select(key => connection.CreateClient(key, new() { SharesRequests = false })).ToArray();
 
@@ -62,10 +61,9 @@ public sealed class ClientPortTests
     public async Task Two_clients_with_one_key_do_not_disturb_each_other()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            port.Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(port.Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var one = connection.CreateClient(key, new() { SharesRequests = false });
         await using var other = connection.CreateClient(key, new() { SharesRequests = false });
@@ -90,7 +88,7 @@ public sealed class ClientPortTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var others = new SignedReplicas(firstSecret: 11);
-        await using var connection = new ClusterConnection(port.Endpoint, others.Cluster);
+        await using var connection = ClusterTarget.Silo(port.Endpoint).Connect(others.Cluster);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key);
 
@@ -113,10 +111,9 @@ public sealed class ClientPortTests
         using var listed = KeyPair.Create();
         using var stranger = KeyPair.Create();
         await using var port = await PortUnderTest.StartAsync(access: ClientAccess.Listed([listed.PublicKey.ClientId]));
-        await using var connection = await ClusterConnection.ConnectAsync(
-            port.Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(port.Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         await using var known = connection.CreateClient(listed, PortUnderTest.Patient);
         await using var unknown = connection.CreateClient(stranger);
 
@@ -144,10 +141,9 @@ public sealed class ClientPortTests
     public async Task The_port_verifies_a_read_for_all_replicas_only_for_the_first_replica()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            port.Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(port.Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key, PortUnderTest.Patient);
 
@@ -163,10 +159,9 @@ public sealed class ClientPortTests
     public async Task A_client_reconnects_and_sends_its_request_again()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            port.Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(port.Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key, PortUnderTest.Patient);
         await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
@@ -195,13 +190,7 @@ public sealed class ClientPortTests
     {
         await using var port = await PortUnderTest.StartAsync();
         var time = new ManualTime();
-        await using var connection = new ClusterConnection(
-            port.Endpoint,
-            port.Replicas.Cluster,
-            options: null,
-            verifier: null,
-            time
-        );
+        await using var connection = ClusterTarget.Silo(port.Endpoint).Connect(port.Replicas.Cluster, time: time);
         using KeyPair key = KeyPair.Create(),
             otherKey = KeyPair.Create();
         var thrower = new Thrower();

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
@@ -204,5 +205,5 @@ public sealed class FederationClientTests : IAsyncDisposable
     private async Task StartAsync(int replica, ClientAccess? access = null, KeyPair? keys = null) =>
         _ports.Add(await FederatedPort.StartAsync(_cluster, replica, access, keys));
 
-    private ClusterConnection Connect() => new(_cluster.File, _keys);
+    private EpochFollower Connect() => FederationTransport.Connect(_cluster.File, _keys, new());
 }

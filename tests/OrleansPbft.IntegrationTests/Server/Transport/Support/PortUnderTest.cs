@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
@@ -150,10 +151,9 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         await using var client = connection.CreateClient(key, Patient);
         var outcome = await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, outcome.Result.Data.Span);
@@ -172,10 +172,9 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesReadsAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterConnection.ConnectAsync(
-            Endpoint,
-            cancellationToken: TestContext.Current.CancellationToken
-        );
+        await using var connection = await ClusterTarget
+            .Silo(Endpoint)
+            .ConnectAsync(TestContext.Current.CancellationToken);
         await using var client = connection.CreateClient(key, Patient);
         var read = await client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("read"u8, read.Result.Data.Span);

@@ -2,7 +2,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
-public sealed class ClientSetupTests
+public sealed class ClusterTargetTests
 {
     private const string Silo = "http://127.0.0.1:1";
 
@@ -53,11 +53,11 @@ public sealed class ClientSetupTests
     public void Later_changes_of_the_options_do_not_reach_the_client()
     {
         var options = new PbftClientOptions { Endpoint = Silo };
-        using var setup = new ClientSetup(options);
+        using var target = ClusterTarget.Load(options);
 
         options.MaxWaitingCalls = 0;
         options.Transport.MessageBytes = 0;
 
-        Assert.Equal(new PbftClientOptions { Endpoint = Silo }, setup.Options);
+        Assert.Equal(new PbftClientOptions { Endpoint = Silo }, target.Options);
     }
 }
