@@ -1,21 +1,17 @@
 using System.Buffers.Binary;
-using System.Numerics;
 using System.Security.Cryptography;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The random numbers of one operation, equal at every replica: xoshiro256** (Blackman and Vigna, 2018), seeded with
-/// the SHA-256 of the operation's context.
+/// The random numbers of one operation, equal at every replica: a <see cref="Xoshiro"/>, seeded with the
+/// SHA-256 of the operation's context.
 /// </summary>
 /// <remarks><c>new Random(seed)</c> has only 2^31 sequences, and another version of .NET may change them.</remarks>
 internal sealed class OperationRandom : Random
 {
-    private ulong _s0,
-        _s1,
-        _s2,
-        _s3;
+    private Xoshiro _bits;
 
     public OperationRandom(in OperationContext context)
         : base(0) // the base generator is unused, because every virtual method is overridden
@@ -26,11 +22,9 @@ internal sealed class OperationRandom : Random
         BinaryPrimitives.WriteInt32LittleEndian(seed[16..], context.Position);
         Span<byte> state = stackalloc byte[SHA256.HashSizeInBytes];
         SHA256.HashData(seed, state);
-        (_s0, _s1) = (
+        _bits = new(
             BinaryPrimitives.ReadUInt64LittleEndian(state),
-            BinaryPrimitives.ReadUInt64LittleEndian(state[8..])
-        );
-        (_s2, _s3) = (
+            BinaryPrimitives.ReadUInt64LittleEndian(state[8..]),
             BinaryPrimitives.ReadUInt64LittleEndian(state[16..]),
             BinaryPrimitives.ReadUInt64LittleEndian(state[24..])
         );
@@ -59,15 +53,15 @@ internal sealed class OperationRandom : Random
         var biased = (0 - range) % range; // Lemire, "Fast Random Integer Generation in an Interval", 2019
         while (true)
         {
-            var high = Math.BigMul(NextUInt64(), range, out var low);
+            var high = Math.BigMul(_bits.Next(), range, out var low);
             if (low >= biased)
                 return unchecked(minValue + (long)high);
         }
     }
 
-    public override double NextDouble() => (NextUInt64() >> 11) * (1.0 / (1UL << 53));
+    public override double NextDouble() => _bits.NextDouble();
 
-    public override float NextSingle() => (NextUInt64() >> 40) * (1.0f / (1U << 24));
+    public override float NextSingle() => (_bits.Next() >> 40) * (1.0f / (1U << 24));
 
     public override void NextBytes(byte[] buffer)
     {
@@ -80,22 +74,10 @@ internal sealed class OperationRandom : Random
         Span<byte> word = stackalloc byte[sizeof(ulong)];
         for (var at = 0; at < buffer.Length; at += word.Length)
         {
-            BinaryPrimitives.WriteUInt64LittleEndian(word, NextUInt64());
+            BinaryPrimitives.WriteUInt64LittleEndian(word, _bits.Next());
             word[..Math.Min(word.Length, buffer.Length - at)].CopyTo(buffer[at..]);
         }
     }
 
     protected override double Sample() => NextDouble();
-
-    private ulong NextUInt64()
-    {
-        var (result, shifted) = (BitOperations.RotateLeft(_s1 * 5, 7) * 9, _s1 << 17);
-        _s2 ^= _s0;
-        _s3 ^= _s1;
-        _s1 ^= _s2;
-        _s0 ^= _s3;
-        _s2 ^= shifted;
-        _s3 = BitOperations.RotateLeft(_s3, 45);
-        return result;
-    }
 }

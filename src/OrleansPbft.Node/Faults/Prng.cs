@@ -1,37 +1,14 @@
+using OrleansPbft.Services;
+
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// The random generator xoshiro256**, seeded by SplitMix64. It is our own, so that a seed gives the same run on every
-/// runtime.
-/// </summary>
-internal sealed class Prng
+/// <summary>Random choices from a <see cref="Xoshiro"/> that SplitMix64 has seeded. A seed always gives the same run.</summary>
+internal sealed class Prng(ulong seed)
 {
-    private ulong _a;
-    private ulong _b;
-    private ulong _c;
-    private ulong _d;
-
-    public Prng(ulong seed)
-    {
-        _a = SplitMix(ref seed);
-        _b = SplitMix(ref seed);
-        _c = SplitMix(ref seed);
-        _d = SplitMix(ref seed);
-    }
+    private Xoshiro _bits = new(SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed), SplitMix(ref seed));
 
     /// <summary>The next 64 bits.</summary>
-    public ulong Next()
-    {
-        var result = ulong.RotateLeft(_b * 5, 7) * 9;
-        var t = _b << 17;
-        _c ^= _a;
-        _d ^= _b;
-        _b ^= _c;
-        _a ^= _d;
-        _c ^= t;
-        _d = ulong.RotateLeft(_d, 45);
-        return result;
-    }
+    public ulong Next() => _bits.Next();
 
     /// <summary>A random number from <paramref name="min"/> to <paramref name="max"/>, both included.</summary>
     public int Between(int min, int max) => (int)Between((long)min, max);
@@ -44,7 +21,7 @@ internal sealed class Prng
     public bool Chance(int perMille) => perMille > 0 && Between(0, 999) < perMille;
 
     /// <summary>True with a probability of <paramref name="rate"/>, from 0 (never) to 1 (always).</summary>
-    public bool Happens(double rate) => (Next() >> 11) * (1.0 / (1UL << 53)) < rate;
+    public bool Happens(double rate) => _bits.NextDouble() < rate;
 
     private long Between(long min, long max)
     {
