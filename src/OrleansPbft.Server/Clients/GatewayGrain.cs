@@ -1,4 +1,6 @@
 using System.Collections.Immutable;
+using BitFaster.Caching;
+using BitFaster.Caching.Lru;
 using Orleans.Concurrency;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
@@ -43,26 +45,23 @@ internal sealed class GatewayGrain(CurrentEpoch epochs, GrainRoutes routes, Gate
 }
 
 /// <summary>Keeps the replies to clients outside the silos until they fetch them. Thread-safe, and bounded.</summary>
-internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
+/// <param name="idleTimeout">A mailbox that is not polled for this long is closed; null for 10 s.</param>
+internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time, TimeSpan? idleTimeout = null)
 {
-    private const int MaxListeners = 4096;
+    public const int MaxListeners = 4096;
 
-    // A mailbox that is not polled for this long is closed.
-    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
-
-    private readonly Lock _gate = new();
-    private readonly Dictionary<(ClientId, Guid), LinkedListNode<Mailbox>> _byListener = [];
-    private readonly LinkedList<Mailbox> _leastRecentFirst = new();
+    // The cache disposes of each mailbox that it evicts.
+    private readonly ICache<(ClientId Client, Guid Listener), Mailbox> _byListener = new ConcurrentLruBuilder<
+        (ClientId, Guid),
+        Mailbox
+    >()
+        .WithCapacity(MaxListeners)
+        .WithExpireAfterAccess(idleTimeout ?? TimeSpan.FromSeconds(10))
+        .Build();
+    private long _trimmedAt;
 
     /// <summary>The number of mailboxes. Each polling client (listener) has its own mailbox.</summary>
-    public int Count
-    {
-        get
-        {
-            lock (_gate)
-                return _byListener.Count;
-        }
-    }
+    public int Count => _byListener.Count;
 
     /// <summary>Routes the replies to an encoded request into the listener's mailbox.</summary>
     public void ExpectReplies(ClientId client, Guid listener, ReadOnlyMemory<byte> request)
@@ -74,32 +73,16 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
 
     public Mailbox Of(ClientId client, Guid listener)
     {
-        lock (_gate)
+        if (time.GetElapsedTime(_trimmedAt) > TimeSpan.FromSeconds(1))
         {
-            if (_byListener.TryGetValue((client, listener), out var known))
-                _leastRecentFirst.Remove(known);
-            else
-                _byListener.Add((client, listener), known = new(new(client, listener, time)));
-            _leastRecentFirst.AddLast(known);
-            known.Value.PolledAt = time.GetTimestamp();
-            EvictIdle();
-            return known.Value;
+            _trimmedAt = time.GetTimestamp();
+            _byListener.Policy.ExpireAfterAccess.Value!.TrimExpired(); // by itself, the cache evicts only when it is full
         }
+
+        return _byListener.GetOrAdd((client, listener), key => new(key.Client, replies, time));
     }
 
-    private void EvictIdle()
-    {
-        while (_leastRecentFirst.First?.Value is { } oldest)
-        {
-            if (_byListener.Count <= MaxListeners && time.GetElapsedTime(oldest.PolledAt) <= IdleTimeout)
-                return;
-            _leastRecentFirst.RemoveFirst();
-            _byListener.Remove((oldest.Client, oldest.Listener));
-            replies.Unregister(oldest.Client, oldest);
-        }
-    }
-
-    internal sealed class Mailbox(ClientId client, Guid listener, TimeProvider time) : IReplySink
+    internal sealed class Mailbox(ClientId client, ReplyRouter replies, TimeProvider time) : IReplySink, IDisposable
     {
         /// <summary>How long a poll waits for a reply before it returns an empty result.</summary>
         public static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
@@ -113,12 +96,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time)
         private long _bytes;
         private TaskCompletionSource _arrived = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public ClientId Client => client;
-
-        public Guid Listener => listener;
-
-        /// <summary>The timestamp of the last poll. Guarded by the lock of <see cref="GatewayMailboxes"/>.</summary>
-        public long PolledAt { get; set; }
+        public void Dispose() => replies.Unregister(client, this);
 
         public void Send(ReplicaId from, in Envelope envelope)
         {
