@@ -1,6 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Gateway;
 
 namespace Orleans.Hosting;
 

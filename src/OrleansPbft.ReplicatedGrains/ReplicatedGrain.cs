@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Orleans.Concurrency;
+using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Testing;
 
@@ -33,7 +34,7 @@ namespace OrleansPbft;
 /// </example>
 [StatelessWorker] // this and [Reentrant] apply only to the Orleans activation that forwards calls to the replicas
 [Reentrant]
-[RequiresReplica]
+[RequiresReplica(IsReplicated = true)]
 public abstract class ReplicatedGrain : IGrainBase
 {
     private readonly GrainActivation _activation;

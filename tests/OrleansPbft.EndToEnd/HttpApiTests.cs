@@ -297,20 +297,18 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     }
 
     [Fact]
-    public async Task A_grain_call_to_a_silo_without_grains_is_refused_with_the_reason()
+    public async Task The_standard_silo_has_neither_the_code_nor_the_routes_of_replicated_grains()
     {
-        var (status, problem) = await Silo.SendAsync(
-            HttpMethod.Post,
-            "/v1/grains",
-            """{"grain":"Account","key":"alice","call":"Balance","args":[]}"""
+        var libraries = await File.ReadAllTextAsync(
+            Path.ChangeExtension(ProgramProcess.PathOf("Silo"), ".deps.json"),
+            Cancelled
         );
+        var (status, problem) = await Silo.SendAsync(HttpMethod.Get, "/v1/grains");
 
-        Assert.Equal(400, status);
-        Assert.Contains(
-            "There is no grain 'Account' here",
-            problem.GetProperty("detail").GetString(),
-            StringComparison.Ordinal
-        );
+        Assert.Contains("Orleans.Runtime.dll", libraries, StringComparison.Ordinal);
+        Assert.DoesNotMatch(@"ReplicatedGrains|Orleans\.(Reminders|Streaming|Transactions)", libraries);
+        Assert.Equal((404, "not-found"), (status, problem.GetProperty("code").GetString()));
+        Assert.Contains("no replicated grains", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -365,22 +363,6 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/epochs",
                 "/v1/events",
                 "/v1/faults",
-                "/v1/grains",
-                "/v1/grains/caller",
-                "/v1/grains/calls",
-                "/v1/grains/clients",
-                "/v1/grains/domains",
-                "/v1/grains/profile",
-                "/v1/grains/{grain}/entries",
-                "/v1/grains/{grain}/events",
-                "/v1/grains/{grain}/history",
-                "/v1/grains/{grain}/history/proof",
-                "/v1/grains/{grain}/indexes",
-                "/v1/grains/{grain}/indexes/{index}",
-                "/v1/grains/{grain}/indexes/{index}/unindexed",
-                "/v1/grains/{grain}/keys",
-                "/v1/grains/{grain}/methods",
-                "/v1/grains/{grain}/state",
                 "/v1/history",
                 "/v1/journal",
                 "/v1/kv",
@@ -389,12 +371,9 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/live",
                 "/v1/members",
                 "/v1/members/voting-key",
-                "/v1/outbox",
-                "/v1/outbox/end",
                 "/v1/quarantines",
                 "/v1/receipts/{index}",
                 "/v1/receipts/{sequence}/{operation}",
-                "/v1/relay",
                 "/v1/replicas/{id}",
                 "/v1/replicas/{id}/fault",
                 "/v1/replicas/{id}/log",

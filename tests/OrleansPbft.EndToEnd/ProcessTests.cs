@@ -83,6 +83,7 @@ public sealed class ProcessTests(SharedSilos silos)
             "Silo",
             [
                 "--Pbft:Replicas=3",
+                "--Pbft:Service=Grains",
                 "--Pbft:Http:MaxEventStreams=none",
                 "--Pbft:ClientPort:MaxClientsPerConnection=0",
                 "--replicas=4",
@@ -100,6 +101,7 @@ public sealed class ProcessTests(SharedSilos silos)
             var problem in (string[])
                 [
                     "Replicas (3)",
+                    "This program has no replicated grains. Start the silo that has them",
                     "Pbft:Http:MaxEventStreams ('none')",
                     "Pbft:ClientPort is not a setting",
                     "--Pbft:replicas",

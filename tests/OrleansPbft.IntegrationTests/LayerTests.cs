@@ -30,18 +30,24 @@ public sealed partial class LayerTests
             "Core Security Services",
             "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"
         ),
+        ["Gateway"] = (Client, "."),
         ["ReplicatedGrains"] = (
-            Client,
+            $"{Client} Gateway",
             ". Calls Classes CompilerServices Execution History Indexes Schemas Serialization Storage Streams | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
+        ["AspNetCore"] = (Client, "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),
         ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = (
-            $"{Client} ReplicatedGrains Admin Storage Node",
+            $"{Client} Gateway Admin Storage Node",
             "Transport | Options | . Clients Epochs Federation Grains LocalCluster OrleansCluster Replicas "
-                + "ReplicatedGrains Routing Upgrades | Health | HttpApi | Dashboard | Hosting"
+                + "Routing Upgrades | Health | HttpApi | Dashboard | Hosting"
+        ),
+        ["Server.ReplicatedGrains"] = (
+            $"{Client} Gateway ReplicatedGrains AspNetCore Admin Node Server",
+            "Clients Replicas Upgrades | HttpApi | ."
         ),
     };
 
@@ -71,12 +77,12 @@ public sealed partial class LayerTests
     [Theory]
     [MemberData(nameof(Projects))]
     [InlineData("ClientConsole")]
-    public void Only_the_server_and_the_programming_model_need_orleans(string project)
+    public void Only_the_server_the_gateway_and_the_programming_model_need_orleans(string project)
     {
         using var module = Read(project);
 
         Assert.Equal(
-            project is "Server" or "ReplicatedGrains" or "Projections",
+            project is "Gateway" or "ReplicatedGrains" or "Projections" or "Server" or "Server.ReplicatedGrains",
             ReferencesOf(module, "Orleans.").Any()
         );
     }
@@ -155,7 +161,7 @@ public sealed partial class LayerTests
     internal static ModuleDefinition Read(string project) =>
         ModuleDefinition.ReadModule(Path.Combine(AppContext.BaseDirectory, $"OrleansPbft.{project}.dll"));
 
-    private static IEnumerable<string> ReferencesOf(ModuleDefinition module, string prefix) =>
+    internal static IEnumerable<string> ReferencesOf(ModuleDefinition module, string prefix) =>
         module
             .AssemblyReferences.Select(static reference => reference.Name)
             .Where(name => name.StartsWith(prefix, StringComparison.Ordinal));

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Frozen;
+using OrleansPbft.Gateway;
 using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
@@ -36,6 +37,22 @@ public sealed class SiloWithoutReplicaTests
         Assert.Contains(MissingLine, refusal.Message, StringComparison.Ordinal);
         Assert.Contains("silo.AddPbftClient(...)", refusal.Message, StringComparison.Ordinal);
         Assert.Contains("silo.WithoutPbftReplica()", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_silo_that_has_grains_but_not_the_assembly_that_hosts_them_does_not_start()
+    {
+        var refusal = await Assert.ThrowsAsync<OrleansConfigurationException>(static async () =>
+        {
+            using var host = Build(static silo => silo.Services.AddSingleton(new PbftSilo(CanHostGrains: false)));
+            await host.StartAsync(Cancelled);
+        });
+
+        Assert.Contains(
+            "lacks the assembly OrleansPbft.Server.ReplicatedGrains",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact, Trait("Category", "Long")]

@@ -1,5 +1,6 @@
 using System.Runtime.CompilerServices;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Weaver.Tests;
 

@@ -9,6 +9,7 @@ using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Configuration;
 using Orleans.Serialization.Serializers;
 using Orleans.Serialization.TypeSystem;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;
 

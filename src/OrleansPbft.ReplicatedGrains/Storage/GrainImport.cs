@@ -15,7 +15,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The import checks that the grain classes can read everything that it accepts. Indexes are rebuilt. Events and the
 /// stored results of idempotent calls are left out.
 /// </remarks>
-internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options)
+internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options) : IGrainImport
 {
     private const int JoinedPerSave = 8;
 
@@ -67,6 +67,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>The members that the checked lines lack.</summary>
     public MissingMembers Missing { get; } = new();
+
+    public string[] DescribeMissing() => Missing.Describe();
 
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>

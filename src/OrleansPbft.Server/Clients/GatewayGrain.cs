@@ -3,7 +3,7 @@ using BitFaster.Caching;
 using BitFaster.Caching.Lru;
 using Orleans.Concurrency;
 using OrleansPbft.Core;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 
@@ -84,9 +84,6 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time, T
 
     internal sealed class Mailbox(ClientId client, ReplyRouter replies, TimeProvider time) : IReplySink, IDisposable
     {
-        /// <summary>How long a poll waits for a reply before it returns an empty result.</summary>
-        public static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
-
         // Beyond these limits the oldest replies are dropped, and the client retransmits its requests.
         private const int MaxReplies = 1024;
         private const long MaxBytes = 4 << 20;
@@ -115,7 +112,7 @@ internal sealed class GatewayMailboxes(ReplyRouter replies, TimeProvider time, T
             Task arrived;
             lock (_gate)
                 arrived = _arrived.Task;
-            await arrived.WaitAsync(MaxWait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await arrived.WaitAsync(IGatewayGrain.MaxWait, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             lock (_gate)
             {
                 ImmutableArray<ReadOnlyMemory<byte>> taken = [.. _waiting];

@@ -13,7 +13,7 @@ internal sealed class GrainConnector(
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time,
-    ICallIdGuard callIds,
+    ICallIdGuard? callIds = null,
     SiloApplication? application = null
 ) : IClientConnector
 {

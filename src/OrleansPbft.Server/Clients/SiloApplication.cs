@@ -1,5 +1,7 @@
+using System.Reflection;
 using Orleans.Metadata;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -27,7 +29,7 @@ internal sealed record SiloApplication(ClusterTarget Client) : IGrainPropertiesP
 
     public void Populate(Type grainClass, GrainType grainType, Dictionary<string, string> properties)
     {
-        if (grainClass.IsAssignableTo(typeof(ReplicatedGrain)))
+        if (grainClass.GetCustomAttribute<RequiresReplicaAttribute>() is { IsReplicated: true })
             properties[KeyProperty] = KeyId;
     }
 }

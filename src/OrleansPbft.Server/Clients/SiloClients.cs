@@ -3,6 +3,17 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
+/// The key with which this silo signs the calls that it forwards to replicated grains. Replicas recognize a repeated
+/// call by its signing key and its id, so the key must survive a restart.
+/// </summary>
+internal sealed class CallerKey(Func<KeyPair> load)
+{
+    private readonly Lazy<KeyPair> _keys = new(load);
+
+    public KeyPair Keys => _keys.Value;
+}
+
+/// <summary>
 /// The PBFT clients that a silo uses for its own requests to the cluster. Each client has its own session, which is
 /// opened on first use. Thread-safe.
 /// </summary>

@@ -2,7 +2,6 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Core;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -22,9 +21,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         StateSnapshot.Empty(empty.Initial.Header.Tables.Select(static table => table.Name), empty.Store.Storage)
     );
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
-    private GrainImport? _grains;
+    private IGrainImport? _grains;
 
-    /// <inheritdoc cref="GrainImport.DefaultDomain"/>
+    /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
     public string? DefaultDomain { get; set; }
 
     /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
@@ -42,19 +41,14 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         foreach (
             var (index, service) in empty
                 .Services.Index()
-                .Where(static indexed => indexed.Item is KeyValueStore or ReplicatedGrainService)
+                .Where(static indexed => indexed.Item is KeyValueStore or { Name: ExportedEntry.GrainsTable })
         )
         {
             var store = new OrderedStore();
             Invariant.Require(store.Restore(new(_buffer.Tables[index + 1])), "these services keep an ordered store");
             _stores[service.Name] = (index + 1, store);
-            _grains = service is ReplicatedGrainService grains
-                ? new(services.GetRequiredService<GrainClasses>(), store, empty.Options)
-                {
-                    RoleAuthority = grains.RoleAuthority,
-                    DefaultDomain = DefaultDomain,
-                }
-                : _grains;
+            if (service is not KeyValueStore)
+                _grains = IGrainsModule.Deployed!.CreateImport(services, empty, store, DefaultDomain);
         }
 
         using var culture = CommonCulture.Enter();
@@ -79,7 +73,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             if (_stores[line.Service].Store.State.WrittenWeight >= CheckpointBytes)
                 Save();
         });
-        var missing = _grains?.Missing.Describe() ?? [];
+        var missing = _grains?.DescribeMissing() ?? [];
         if (missing.Length > 0 && !allowsDefaults)
             throw new InvalidDataException(
                 $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
@@ -122,7 +116,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private static string Count(long number, string noun) =>
         FormattableString.Invariant($"{number:N0} {noun}{(number == 1 ? "" : "s")}");
 
-    private static bool IsOfGrains(ExportedEntry line) => line.Service == ReplicatedGrainService.TableName;
+    private static bool IsOfGrains(ExportedEntry line) => line.Service == ExportedEntry.GrainsTable;
 
     private void Read(string path, int pass, Action<ExportedEntry> onLine)
     {

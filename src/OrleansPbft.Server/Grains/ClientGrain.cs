@@ -1,7 +1,7 @@
 using System.Threading.Channels;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

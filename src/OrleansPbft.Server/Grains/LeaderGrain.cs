@@ -1,8 +1,8 @@
 using Orleans.Concurrency;
 using Orleans.Placement;
 using OrleansPbft.Core;
+using OrleansPbft.Gateway;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

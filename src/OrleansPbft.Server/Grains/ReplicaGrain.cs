@@ -2,8 +2,8 @@ using System.Collections.Immutable;
 using Orleans.Concurrency;
 using Orleans.Placement;
 using OrleansPbft.Admin;
+using OrleansPbft.Gateway;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 

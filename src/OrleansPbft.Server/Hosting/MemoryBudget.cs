@@ -1,5 +1,6 @@
 using OrleansPbft.Core;
 using OrleansPbft.Node;
+using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
@@ -61,8 +62,8 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             ),
             new(
                 "the program, its decoded states of grains, and the call that it runs",
-                BaseHeapBytes + ReplicatedGrains.GrainPrices.MaxBytes + ReplicatedGrains.DecodedStateCache.MaxBytes,
-                RuntimeBytes + ReplicatedGrains.GrainStack.ThreadBytes
+                BaseHeapBytes + (IGrainsModule.Deployed?.HeapBytes ?? 0),
+                RuntimeBytes + GrainStack.ThreadBytes
             ),
         ];
 

@@ -10,7 +10,8 @@ namespace OrleansPbft.Server;
 /// Reports all problems of the configuration section <c>Pbft</c> at once, so that the operator needs to correct the
 /// settings only once.
 /// </summary>
-internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOptions<PbftOptions>
+internal sealed class PbftOptionsValidator(AddedServices services, IServiceProvider silo)
+    : IValidateOptions<PbftOptions>
 {
     public ValidateOptionsResult Validate(string? name, PbftOptions options)
     {
@@ -61,7 +62,7 @@ internal sealed class PbftOptionsValidator(AddedServices services) : IValidateOp
             offset == TimeSpan.Zero || options.FaultInjection.Enabled,
             $"FaultInjection:ClockOffset ({offset}) needs FaultInjection:Enabled to be true."
         );
-        problems.AddRange(services.FindProblems());
+        problems.AddRange(IGrainsModule.Deployed?.FindProblems(silo) ?? []);
         return problems.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(problems);
 
         void Require(bool holds, string sentence)

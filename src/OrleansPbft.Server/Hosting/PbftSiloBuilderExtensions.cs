@@ -8,10 +8,11 @@ using Orleans.Configuration;
 using Orleans.Connections.Security;
 using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
+using Orleans.Serialization;
 using OrleansPbft;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
@@ -305,6 +306,32 @@ public static class PbftSiloBuilderExtensions
         return builder;
     }
 
+    /// <summary>True if an earlier line of the silo's set-up has called <c>AddPbftClient</c>.</summary>
+    internal static bool IsClient(this ISiloBuilder builder) =>
+        builder.Services.Any(static service => service.ServiceType == typeof(SiloApplication));
+
+    /// <summary>Finds a service that an earlier line of the silo's set-up has registered as an instance.</summary>
+    internal static T? FindRegistered<T>(this ISiloBuilder builder)
+        where T : class
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        var registration = builder.Services.FirstOrDefault(static service => service.ServiceType == typeof(T));
+        return (T?)registration?.ImplementationInstance;
+    }
+
+    /// <summary>
+    /// Marks the silo as set up, and registers the <see cref="IPbftClient"/> that grains inject. That client signs with the
+    /// same key as calls through Orleans.
+    /// </summary>
+    internal static void AddPbftSilo(this IServiceCollection services)
+    {
+        services.TryAddSingleton(new PbftSilo(CanHostGrains: IGrainsModule.Deployed is not null));
+        services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
+            ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
+            provider.GetService<SiloApplication>()?.Client.Key ?? provider.GetRequiredService<CallerKey>().Keys
+        ));
+    }
+
     /// <summary>Records which kind of cluster the silo runs, and throws if a kind was already chosen.</summary>
     private static void Choose(this ISiloBuilder builder, ClusterKind choice)
     {
@@ -324,7 +351,7 @@ public static class PbftSiloBuilderExtensions
             );
         }
 
-        builder.Services.AddSingleton(choice).AddInjectedClient();
+        builder.Services.AddSingleton(choice).AddPbftSilo();
     }
 
     /// <summary>Reads a member's folder for an application's own silo, and applies its settings.</summary>
@@ -394,10 +421,14 @@ public static class PbftSiloBuilderExtensions
         services.AddPlacementDirector<MemberSiloPlacement, ReplicaPlacement>();
         services.AddSingleton<IGrainDirectoryResolver, ReplicaDirectory>();
         services.AddSingleton<SiloClients>();
-        services.AddReplicatedGrains();
+        services.AddMetrics();
+        // Our grains throw the client's exceptions, and Orleans by default carries only those of .NET.
+        services.Configure<ExceptionSerializationOptions>(static exceptions =>
+            exceptions.SupportedExceptionTypeFilter = static _ => true
+        );
+        IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();
-        services.AddSingleton(new ServiceDescriptors(services));
         services.AddSingleton<FailureLog>();
         services.AddSingleton<SiloNodes>();
         services.AddSingleton<CallQuarantine>();

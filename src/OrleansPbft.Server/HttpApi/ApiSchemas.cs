@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Mvc;
 using Microsoft.OpenApi;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -78,21 +77,9 @@ internal static class ApiSchemas
 
         var text = ScalarOf(typeof(string));
         var counter = OrNull(new OpenApiSchema { Type = JsonSchemaType.Integer, Format = "int64" });
-        schemas[nameof(EventPosition)] = ScalarOf(typeof(string));
-        schemas[nameof(HistoryEvent)].Properties!["data"] = new OpenApiSchema();
-        schemas[nameof(HistoryChange)].Properties!["key"] = new OpenApiSchema();
-        schemas[nameof(HistoryChange)].Properties!["value"] = new OpenApiSchema();
         schemas["ReadOnlyMemoryOfbyte"] = ScalarOf(typeof(byte[]));
         schemas[nameof(IncrementRequest)].Properties!["by"] = OrNull(ScalarOf(typeof(long)));
         schemas[nameof(EntryIncremented)].Properties!["value"] = ScalarOf(typeof(long));
-        schemas[nameof(OperationAnswer)].Properties!["answer"] = OrNull(new OpenApiSchema());
-        schemas[nameof(GrainCall)] = ObjectOf([
-            new("grain", text),
-            new("key", text),
-            new("call", text),
-            new("args", ArrayOf(new OpenApiSchema())),
-            new("id", OrNull(ScalarOf(typeof(string))), IsRequired: false),
-        ]);
         schemas[nameof(ProblemDetails)] = ObjectOf([
             .. OptionalMembersOf(schemas[nameof(ProblemDetails)]),
             new("code", text),

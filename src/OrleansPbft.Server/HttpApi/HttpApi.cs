@@ -54,10 +54,9 @@ internal static class HttpApi
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
         services.AddOpenApi("v1", static openApi => openApi
-                .AddOperationTransformer(GrainCaller.DescribeAsync)
                 .AddOperationTransformer(RequestGuard.DescribeAsync)
                 .AddDocumentTransformer(
-                    static (document, context, _) =>
+                    static (document, _, _) =>
                     {
                         document.Info.Title = "OrleansPbft";
                         document.Info.Version = ProductVersion.Text;
@@ -65,12 +64,10 @@ internal static class HttpApi
                             "A replicated service that stays correct even if f of n = 3f + 1 replicas are faulty. Every answer names the replicas that agreed on it.";
                         RequestGuard.DescribeTokens(document);
                         ApiSchemas.Complete(document.Components!.Schemas!);
-                        new GrainOperations(document).Add(
-                            context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
-                        );
                         return Task.CompletedTask;
                     }
                 ));
+        IGrainsModule.Deployed?.AddHttpApi(services);
         services.AddHealthChecks().AddPbft();
         services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
         services.AddSingleton<EventStreams>();
@@ -81,7 +78,7 @@ internal static class HttpApi
         app.UseExceptionHandler();
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
-        app.Use(GrainCaller.RefuseIgnoredUserAsync);
+        app.Use(RequestGuard.RefuseIgnoredUserAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
         app.MapOpenApi("/openapi/{documentName}.json").AllowApplication();
         app.MapHealthApi();
@@ -93,11 +90,8 @@ internal static class HttpApi
         api.MapEventsApi();
         api.MapLiveApi();
         api.MapKeyValueApi();
-        api.MapGrainsApi();
-        api.MapOutboxApi();
-        api.MapRelayApi(silo);
+        IGrainsModule.Deployed?.MapHttpApi(api);
         api.MapLedgerApi();
-        api.MapGrainHistoryApi();
     }
 
     /// <summary>

@@ -121,6 +121,11 @@ internal sealed class ProblemMapper : IExceptionHandler
             StatusCodes.Status404NotFound => (
                 "not-found",
                 $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
+                    + (
+                        IGrainsModule.Deployed is null
+                            ? " This silo has no replicated grains, and so none of their paths."
+                            : ""
+                    )
             ),
             StatusCodes.Status405MethodNotAllowed => (
                 "malformed",
@@ -129,9 +134,7 @@ internal sealed class ProblemMapper : IExceptionHandler
             StatusCodes.Status413PayloadTooLarge => ("too-large", TooLarge),
             StatusCodes.Status415UnsupportedMediaType => (
                 "malformed",
-                context.HttpContext.Request.Path.StartsWithSegments(RelayApi.Path, StringComparison.OrdinalIgnoreCase)
-                    ? RelayApi.WrongMediaType
-                    : "The body must be JSON. Send it with Content-Type: application/json."
+                "The body must be JSON. Send it with Content-Type: application/json."
             ),
             StatusCodes.Status500InternalServerError => (
                 "failure",

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
@@ -8,6 +7,7 @@ namespace OrleansPbft.Server;
 /// Bundles the silo's services that the HTTP endpoints use. The endpoints may run in a web server with its own service
 /// container (ADR 0035), in which this object is then registered.
 /// </summary>
+/// <param name="Container">The silo's own container, in which the <see cref="IGrainsModule"/> finds its services.</param>
 /// <param name="Member">Hosts this silo's only replica; null in a local cluster.</param>
 /// <param name="Backups">Makes backups of the member's state; null in a local cluster.</param>
 /// <param name="Links">The links to the peers; null except in a federation.</param>
@@ -20,9 +20,7 @@ internal sealed record SiloServices(
     JournalReporter Journals,
     OtherSilos OtherSilos,
     ReplicaFaults Faults,
-    GrainClasses GrainClasses,
-    GrainMonitor GrainMonitor,
-    OutboxWorker Outbox,
+    IServiceProvider Container,
     CallQuarantine Quarantine,
     IOptions<PbftOptions> Options,
     TimeProvider Time,

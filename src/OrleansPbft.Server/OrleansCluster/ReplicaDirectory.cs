@@ -1,7 +1,7 @@
 using Orleans.GrainDirectory;
 using Orleans.Metadata;
 using Orleans.Runtime.GrainDirectory;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 

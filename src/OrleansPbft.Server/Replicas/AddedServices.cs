@@ -2,7 +2,6 @@ using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
@@ -20,20 +19,11 @@ internal sealed record ServiceRegistration(string Name, Func<IServiceProvider, I
 internal sealed class AddedServices(IServiceProvider services, IEnumerable<ServiceRegistration> added)
     : IPostConfigureOptions<PbftOptions>
 {
-    private static readonly ServiceRegistration Grains = new(
-        GrainCall.Service,
-        static provider => new ReplicatedGrainService(
-            provider.GetRequiredService<GrainClasses>(),
-            provider.GetRequiredService<ReminderClock>(),
-            provider.GetRequiredService<GrainMonitor>()
-        )
-    );
-
     private static readonly ServiceRegistration Store = new(nameof(KeyValueStore), static _ => new KeyValueStore());
 
     private readonly ServiceRegistration[] _all =
     [
-        .. GrainsService.TypesIn(services).Any() ? [Grains] : Array.Empty<ServiceRegistration>(),
+        .. IGrainsModule.Deployed?.FindService(services) is { } grains ? [grains] : Array.Empty<ServiceRegistration>(),
         .. added.DefaultIfEmpty(Store),
     ];
 
@@ -46,8 +36,8 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     /// </param>
     public IReplicatedService[] Create(EpochContext cluster)
     {
-        var own = CreateApplication(cluster);
         var clients = cluster.Configuration?.Access == AccessMode.Listed ? cluster.CreateRegister() : null;
+        var own = CreateApplication(cluster, clients);
         if (cluster.Info.HasLedger)
             own =
             [
@@ -56,34 +46,15 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
             ];
         if (cluster.Configuration is not { } configuration)
             return own;
-        foreach (var grains in own.OfType<ReplicatedGrainService>())
-            grains.ListedClients = clients;
         return [.. own, .. clients is null ? [] : new[] { clients }, new ConfigurationService(configuration, clients)];
     }
 
     /// <summary>Makes the services that the application has chosen.</summary>
     /// <inheritdoc cref="Create"/>
-    public IReplicatedService[] CreateApplication(EpochContext cluster)
+    public IReplicatedService[] CreateApplication(EpochContext cluster, IClientList? clients = null)
     {
         var own = CreateNamed(cluster.Configuration?.Service ?? cluster.Service);
-        foreach (var grains in own.OfType<ReplicatedGrainService>())
-        {
-            grains.Cluster = cluster.Id;
-            grains.Options = cluster.Options;
-            grains.RoleAuthority = cluster.RoleAuthority;
-            grains.Members = new(
-                [
-                    .. Enumerable
-                        .Range(0, cluster.Membership.Replicas.Length)
-                        .Select(i => OutboxWorker.NameOf(cluster, new(i))),
-                ],
-                cluster.Membership.Replicas
-            )
-            {
-                Clients = [.. cluster.Configuration?.MemberClients ?? []],
-            };
-        }
-
+        Array.ForEach(own, service => IGrainsModule.Deployed?.Configure(service, cluster, clients));
         return own;
     }
 
@@ -101,21 +72,13 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public ApplicationProgram ProgramOf(IReplicatedService[] created) => new(services, created);
 
     /// <summary>
-    /// Lists the problems of the application's replicated grain classes. They are checked even if the cluster does not
-    /// replicate grains, because Orleans itself would activate some invalid classes.
-    /// </summary>
-    public IEnumerable<string> FindProblems() =>
-        GrainClassCheck
-            .Run(GrainsService.TypesIn(services), services.GetService<IServiceProviderIsKeyedService>())
-            .Problems.Select(static finding => finding.Problem);
-
-    /// <summary>
     /// Selects all services, unless the configuration names some. An application with only replicated grains gets no
     /// key-value store.
     /// </summary>
     public void PostConfigure(string? name, PbftOptions options)
     {
         if (options.Service.Length == 0)
-            options.Service = _all.Contains(Grains) && !added.Any() ? GrainCall.Service : string.Join(',', Names);
+            options.Service =
+                Names.Contains(GrainCall.Service) && !added.Any() ? GrainCall.Service : string.Join(',', Names);
     }
 }

@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 

@@ -41,7 +41,7 @@ internal static class SiloBuild
                     <PackageReference Include="Microsoft.Orleans.Server" Version="{OrleansVersion()}" />
                     <ProjectReference Include="{Path.Combine(
                     root,
-                    "src/OrleansPbft.Server/OrleansPbft.Server.csproj"
+                    "src/OrleansPbft.Server.ReplicatedGrains/OrleansPbft.Server.ReplicatedGrains.csproj"
                 )}" />
                   </ItemGroup>
                   <Import Project="{Path.Combine(root, "eng/Grains.targets")}" />

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Reflection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Gateway;
 using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Tests;
 

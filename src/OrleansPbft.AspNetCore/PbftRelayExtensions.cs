@@ -1,5 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Server;
+using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft;
 

@@ -1,26 +1,18 @@
+using System.ComponentModel;
 using System.Text;
 using System.Text.Json.Serialization;
+using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Client;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.AspNetCore;
 
-/// <param name="Relay">The id that a signed call must name.</param>
-internal sealed record RelayDocument([property: JsonPropertyName("relay")] string Relay);
+internal sealed record RelayDocument(
+    [property: JsonPropertyName("relay"), Description("The id that a signed call must name.")] string Relay
+);
 
 /// <summary>Serves an <see cref="ICallRelay"/>. It needs no middleware, because it also runs in applications' servers.</summary>
 internal static class RelayApi
 {
-    public const string Path = "/v1/relay";
-    public const string WrongMediaType =
-        $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
-
-    public static void MapRelayApi(this IEndpointRouteBuilder endpoints, SiloServices silo) =>
-        Map(endpoints, Path, () => new CallRelay(silo.Clients.Application.Client, silo.Clients.ApplicationKey.ClientId))
-            .AllowApplication()
-            .WithMetadata(OperationLimiter.Marker)
-            .AddEndpointFilter(GrainsApi.RequireGrainsAsync)
-            .AddEndpointFilter(LedgerApi.RequireLedgerAsync);
-
     /// <param name="create">Is called at the first request, when the host has its connection.</param>
     public static RouteGroupBuilder Map(IEndpointRouteBuilder endpoints, string pattern, Func<ICallRelay> create)
     {
@@ -35,7 +27,7 @@ internal static class RelayApi
                 }
                 catch (NotSupportedException noLedger) when (!relay.IsValueCreated)
                 {
-                    return ProblemMapper.Answer(StatusCodes.Status404NotFound, "no-ledger", noLedger.Message);
+                    return Problem(StatusCodes.Status404NotFound, "no-ledger", noLedger.Message);
                 }
             }
         );
@@ -50,13 +42,20 @@ internal static class RelayApi
             )
             .Accepts<string>(SignedCall.MediaType)
             .Produces<string>(contentType: "text/plain")
+            .ProducesProblem(StatusCodes.Status400BadRequest)
             .ProducesProblem(StatusCodes.Status403Forbidden)
-            .ProducesOrderingProblems()
+            .ProducesProblem(StatusCodes.Status413PayloadTooLarge)
+            .ProducesProblem(StatusCodes.Status422UnprocessableEntity)
+            .ProducesProblem(StatusCodes.Status429TooManyRequests)
+            .ProducesProblem(StatusCodes.Status503ServiceUnavailable)
             .WithSummary(
                 "Relays a call that a user has signed as a JWS, and returns its receipt. Only that tells the outcome."
             );
         return routes;
     }
+
+    private static ProblemHttpResult Problem(int status, string code, string detail) =>
+        TypedResults.Problem(detail, statusCode: status, extensions: [new("code", code)]);
 
     private static async Task<IResult> SendAsync(ICallRelay relay, HttpRequest request, CancellationToken cancelled)
     {
@@ -64,7 +63,7 @@ internal static class RelayApi
         var token = body.Length <= SignedCall.MaxBytes ? Encoding.UTF8.GetString(body) : null;
         request.BodyReader.AdvanceTo(body.End);
         if (token is null)
-            return ProblemMapper.Answer(
+            return Problem(
                 StatusCodes.Status413PayloadTooLarge,
                 "too-large",
                 $"A signed call may have {SignedCall.MaxBytes} bytes."
@@ -75,7 +74,7 @@ internal static class RelayApi
         }
         catch (PbftException failure)
         {
-            return ProblemMapper.Answer(
+            return Problem(
                 (failure as PbftRefusedException)?.Status ?? StatusCodes.Status503ServiceUnavailable,
                 failure.Code,
                 failure.Message

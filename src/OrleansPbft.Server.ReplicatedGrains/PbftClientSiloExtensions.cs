@@ -5,6 +5,7 @@ using Orleans.Runtime.GrainDirectory;
 using Orleans.Runtime.Placement;
 using OrleansPbft;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Server;
 
@@ -45,13 +46,22 @@ public static class PbftClientSiloExtensions
                 $"AddPbftClient cannot follow {replicas.Method}. Such a silo is alone in its Orleans cluster, and its grains can inject an IPbftClient without that line."
             );
         builder.Services.AddApplicationClient(configure);
-        builder.Services.AddInjectedClient();
+        builder.Services.AddPbftSilo();
         builder.Services.AddSingleton(provider =>
             LoadApplication(provider.GetRequiredService<ClusterTarget>(), replicas?.Folder)
         );
         builder.Services.AddSingleton<IGrainPropertiesProvider>(static provider =>
             provider.GetRequiredService<SiloApplication>()
         );
+        builder.Services.AddSingleton(static provider =>
+        {
+            var silos = provider.GetRequiredService<ReplicaSilos>();
+            return new GatewaySilo(
+                provider.GetRequiredService<SiloApplication>().Started.Task,
+                () => !silos.Active.IsEmpty,
+                connection => provider.GetService<CurrentEpoch>()?.Subscribe(connection)
+            );
+        });
         if (replicas is null)
             builder.Services.AddSiloWithoutReplica();
         return builder.AddStartupTask(
@@ -65,28 +75,6 @@ public static class PbftClientSiloExtensions
             }
         );
     }
-
-    /// <summary>True if an earlier line of the silo's set-up has called <see cref="AddPbftClient"/>.</summary>
-    internal static bool IsClient(this ISiloBuilder builder) =>
-        builder.Services.Any(static service => service.ServiceType == typeof(SiloApplication));
-
-    /// <summary>Finds a service that an earlier line of the silo's set-up has registered as an instance.</summary>
-    internal static T? FindRegistered<T>(this ISiloBuilder builder)
-        where T : class
-    {
-        ArgumentNullException.ThrowIfNull(builder);
-        var registration = builder.Services.FirstOrDefault(static service => service.ServiceType == typeof(T));
-        return (T?)registration?.ImplementationInstance;
-    }
-
-    /// <summary>
-    /// Registers the <see cref="IPbftClient"/> that grains inject. It signs with the same key as calls through Orleans.
-    /// </summary>
-    internal static void AddInjectedClient(this IServiceCollection services) =>
-        services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
-            ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
-            provider.GetService<SiloApplication>()?.Client.Key ?? provider.GetRequiredService<CallerKey>().Keys
-        ));
 
     private static void AddSiloWithoutReplica(this IServiceCollection services)
     {
@@ -102,10 +90,10 @@ public static class PbftClientSiloExtensions
         ));
         // The container is empty, because this silo never constructs the classes, and may lack what they inject.
         services.AddSingleton(static provider => new GrainClasses(
-            GrainsService.TypesIn(provider),
+            GrainsModule.TypesIn(provider),
             new ServiceContainer()
         ));
-        services.AddGrainForwarding(static provider =>
+        GrainsModule.AddForwarding(services, static provider =>
             provider.GetRequiredService<IHostApplicationLifetime>().ApplicationStopping
         );
     }

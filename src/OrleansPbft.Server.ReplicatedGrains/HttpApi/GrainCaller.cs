@@ -19,7 +19,7 @@ namespace OrleansPbft.Server;
 internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpointParameterMetadataProvider
 {
     /// <summary>Has a <see cref="GrainUser"/> as JSON, so that no name can be read as another name or as a role.</summary>
-    public const string Header = "Pbft-User";
+    public const string Header = TakesUser.Header;
 
     private const string Form = """JSON in ASCII, such as {"name":"ada@bank-a","roles":["teller"]}""";
 
@@ -76,16 +76,6 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
             );
         return Task.CompletedTask;
     }
-
-    /// <summary>Refuses a user at a route that takes none, where the request would have all rights of its token.</summary>
-    public static Task RefuseIgnoredUserAsync(HttpContext http, RequestDelegate next) =>
-        http.Request.Headers.ContainsKey(Header)
-        && http.GetEndpoint() is RouteEndpoint route
-        && route.Metadata.GetMetadata<TakesUser>() is null
-            ? throw new BadHttpRequestException(
-                $"This path knows no users, so the request would have all rights of its token. Send it without {Header}."
-            )
-            : next(http);
 
     /// <summary>
     /// Answers a built-in read. The operator reads everything, from this silo's replica. For all others, the replicas
@@ -156,6 +146,4 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
     }
 
     private sealed record UserHeader(string Name, string[]? Roles = null);
-
-    private sealed class TakesUser;
 }

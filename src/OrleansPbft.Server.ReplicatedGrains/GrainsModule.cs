@@ -3,46 +3,91 @@ using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>
-/// The key with which this silo signs the calls that it forwards to replicated grains. Replicas recognize a repeated
-/// call by its signing key and its id, so the key must survive a restart.
-/// </summary>
-internal sealed class CallerKey(Func<KeyPair> load)
+/// <summary>Adds the application's replicated grains to the server, which finds this class by its name.</summary>
+internal sealed class GrainsModule : IGrainsModule
 {
-    private readonly Lazy<KeyPair> _keys = new(load);
+    public long HeapBytes => GrainPrices.MaxBytes + DecodedStateCache.MaxBytes;
 
-    public KeyPair Keys => _keys.Value;
-}
-
-/// <summary>Registers the services for the application's replicated grains.</summary>
-internal static class GrainsService
-{
-    public static void AddReplicatedGrains(this IServiceCollection services)
+    public void AddServices(IServiceCollection services)
     {
-        services.AddMetrics();
+        services.AddSingleton(new ProgramScanner(services));
         services.TryAddSingleton(CreateClasses);
         services.TryAddSingleton<ReminderClock>();
         services.TryAddSingleton<GrainMonitor>();
         services.TryAddSingleton(static provider => provider.GetRequiredService<SiloClients>().Application);
-        services.AddGrainForwarding(static provider => provider.GetRequiredService<SiloNodes>().Stopped);
+        AddForwarding(services, static provider => provider.GetRequiredService<SiloNodes>().Stopped);
         services.TryAddSingleton<OutboxWorker>();
         services.AddHostedService(static provider => provider.GetRequiredService<OutboxWorker>());
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IHostedService, GrainsBackgroundService>());
     }
+
+    public void AddHttpApi(IServiceCollection server) => GrainsHttpApi.Add(server);
+
+    public void MapHttpApi(IEndpointRouteBuilder api) => GrainsHttpApi.Map(api);
+
+    public ServiceRegistration? FindService(IServiceProvider silo) =>
+        TypesIn(silo).Any()
+            ? new(GrainCall.Service, static provider => new ReplicatedGrainService(
+                provider.GetRequiredService<GrainClasses>(),
+                provider.GetRequiredService<ReminderClock>(),
+                provider.GetRequiredService<GrainMonitor>()
+            ))
+            : null;
+
+    /// <remarks>
+    /// The classes are checked even if the cluster does not replicate grains, because Orleans itself would activate some
+    /// invalid classes.
+    /// </remarks>
+    public IEnumerable<string> FindProblems(IServiceProvider silo) =>
+        GrainClassCheck
+            .Run(TypesIn(silo), silo.GetService<IServiceProviderIsKeyedService>())
+            .Problems.Select(static finding => finding.Problem);
+
+    public void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients)
+    {
+        if (service is not ReplicatedGrainService grains)
+            return;
+        var keys = cluster.Membership.Replicas;
+        grains.Cluster = cluster.Id;
+        grains.Options = cluster.Options;
+        grains.RoleAuthority = cluster.RoleAuthority;
+        grains.ListedClients = clients;
+        grains.Members = new([.. keys.Select((_, i) => OutboxWorker.NameOf(cluster, new(i)))], keys)
+        {
+            Clients = [.. cluster.Configuration?.MemberClients ?? []],
+        };
+    }
+
+    public ProgramIdentity? Identify(IServiceProvider silo, IReplicatedService[] services) =>
+        services.OfType<ReplicatedGrainService>().Any()
+            ? silo.GetRequiredService<ProgramScanner>().Identify([.. TypesIn(silo)])
+            : null;
+
+    public IGrainImport CreateImport(
+        IServiceProvider silo,
+        ReplicatedState empty,
+        OrderedStore store,
+        string? defaultDomain
+    ) =>
+        new GrainImport(silo.GetRequiredService<GrainClasses>(), store, empty.Options)
+        {
+            RoleAuthority = empty.Services.OfType<ReplicatedGrainService>().Single().RoleAuthority,
+            DefaultDomain = defaultDomain,
+        };
 
     /// <summary>
     /// Lets Orleans call replicated grains on a silo with or without a replica. The caller registers the
     /// <see cref="GrainClasses"/>, and the <see cref="GrainClient"/> that signs the calls.
     /// </summary>
     /// <param name="stopped">Gets the token that ends the notification of grain observers.</param>
-    public static void AddGrainForwarding(
-        this IServiceCollection services,
-        Func<IServiceProvider, CancellationToken> stopped
-    )
+    public static void AddForwarding(IServiceCollection services, Func<IServiceProvider, CancellationToken> stopped)
     {
         services.AddPbftSerializer();
         // Register this activator before Orleans' default activator, which would fail on a grain whose persistent

@@ -1,6 +1,6 @@
 using System.Runtime.ExceptionServices;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Services;
 
 /// <summary>
 /// The stack that grain code needs. The default stack of a thread has between 0.5 and 8 MiB, by platform.

@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Gateway;
 
 /// <summary>
 /// Reaches the replicas through any of their silos, for an Orleans client or a silo without a replica. If a silo does
@@ -18,7 +18,7 @@ internal sealed class GatewayTransport(
 {
     // A silo answers a poll within 100 ms, even if it has no replies. The time-out grows, up to the maximum, for a silo
     // that is distant or busy.
-    private static readonly TimeSpan MinPollTimeout = 2.2 * GatewayMailboxes.Mailbox.MaxWait;
+    private static readonly TimeSpan MinPollTimeout = 2.2 * IGatewayGrain.MaxWait;
     private static readonly TimeSpan MaxPollTimeout = TimeSpan.FromSeconds(8);
 
     // How often the pause after an error doubles, from 22 ms to 3 s.

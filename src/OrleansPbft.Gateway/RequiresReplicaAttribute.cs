@@ -1,7 +1,11 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Metadata;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Gateway;
+
+/// <summary>Is registered on a silo that has a replica or is a client of replicas.</summary>
+/// <param name="CanHostGrains">False if the program lacks the assembly that hosts replicated grains.</param>
+internal sealed record PbftSilo(bool CanHostGrains);
 
 /// <summary>
 /// Marks a grain class that works only on a silo that has a replica or is a client of replicas, and fails the start of
@@ -26,11 +30,10 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     /// <summary>The grain property that only the classes of replicated grains have.</summary>
     public const string ReplicatedProperty = "pbft-replicated";
 
-    /// <summary>
-    /// True if a replica or a client was added to the silo. Both register <see cref="GrainClasses"/>.
-    /// </summary>
-    public static bool IsSetUp(IServiceProvider silo) =>
-        silo.GetRequiredService<IServiceProviderIsService>().IsService(typeof(GrainClasses));
+    /// <summary>True for the classes of replicated grains, and false for the silo's own grains.</summary>
+    public bool IsReplicated { get; set; }
+
+    public static bool IsSetUp(IServiceProvider silo) => silo.GetService<PbftSilo>() is not null;
 
     public void Populate(
         IServiceProvider services,
@@ -40,8 +43,13 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
     )
     {
         properties[Property] = "true";
-        if (grainClass.IsAssignableTo(typeof(ReplicatedGrain)))
+        if (IsReplicated)
             properties[ReplicatedProperty] = "true";
+        if (IsReplicated && services.GetService<PbftSilo>() is { CanHostGrains: false })
+            throw new OrleansConfigurationException(
+                $"This program has the replicated grain {grainClass.Name}, but lacks the assembly OrleansPbft.Server.ReplicatedGrains, which runs it. "
+                    + "Refer to the package OrleansPbft.Server, or in a clone to the project src/OrleansPbft.Server.ReplicatedGrains."
+            );
         if (
             IsSetUp(services)
             || services.GetRequiredService<IServiceProviderIsService>().IsService(typeof(RefusingGrainActivator))

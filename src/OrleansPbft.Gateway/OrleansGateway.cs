@@ -1,11 +1,18 @@
 using System.Text;
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Gateway;
 
-/// <summary>Connects a client to the <see cref="GatewayGrain"/>s, through an Orleans client or a silo.</summary>
+/// <summary>What a silo tells the transport of its own client. An Orleans client has none.</summary>
+/// <param name="Started">Completes when the silo can make grain calls.</param>
+/// <param name="HasGateway">False while no silo has a replica.</param>
+/// <param name="OnConnected">Lets the silo's own replica announce new epochs to the connection.</param>
+internal sealed record GatewaySilo(Task Started, Func<bool> HasGateway, Action<EpochFollower> OnConnected);
+
+/// <summary>Connects a client to the <see cref="IGatewayGrain"/>s, through an Orleans client or a silo.</summary>
 /// <param name="given">Null to use the Orleans of the client's host.</param>
 internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
 {
@@ -34,16 +41,15 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
     {
         if (cluster.Configuration?.Access == AccessMode.Listed)
             throw new ArgumentException($"The cluster {cluster.Id} is a federation, so leave UseOrleans out.");
-        var (host, orleans) = (target.Host, OrleansOf(target.Host));
-        var silo = IsOfHost ? host!.GetService<SiloApplication>() : null;
-        var silos = silo is null ? null : host!.GetRequiredService<ReplicaSilos>();
+        var orleans = OrleansOf(target.Host);
+        var silo = IsOfHost ? target.Host!.GetService<GatewaySilo>() : null;
         var connection = new EpochFollower(
             cluster,
             (follower, epoch) =>
                 new GatewayTransport(orleans, epoch.Cluster.All, TimeProvider.System, follower)
                 {
-                    Started = silo?.Started.Task ?? Task.CompletedTask,
-                    HasGateway = () => silos?.Active.IsEmpty != true,
+                    Started = silo?.Started ?? Task.CompletedTask,
+                    HasGateway = () => silo?.HasGateway() != false,
                 },
             new(new()),
             time: null
@@ -52,8 +58,7 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
             Sources = [(from, _) => GetEpochsAsync(orleans, from)],
             OnFollowed = target.SaveEpoch,
         };
-        if (silo is not null)
-            host!.GetService<CurrentEpoch>()?.Subscribe(connection);
+        silo?.OnConnected(connection);
         return connection;
     }
 

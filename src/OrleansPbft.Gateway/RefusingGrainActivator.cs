@@ -1,6 +1,6 @@
 using Orleans.Metadata;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Gateway;
 
 /// <summary>On a silo without a replica, fails each activation of a class with <see cref="RequiresReplicaAttribute"/>.</summary>
 internal sealed class RefusingGrainActivator(GrainClassMap classes, IServiceProvider services)

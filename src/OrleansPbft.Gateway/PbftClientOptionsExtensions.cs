@@ -1,4 +1,4 @@
-using OrleansPbft.Server;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft;
 

@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
 
-namespace OrleansPbft.Server;
+namespace OrleansPbft.Gateway;
 
 /// <summary>
 /// Carries authenticated messages between replicas and the clients in a process without a replica. The grain is
@@ -13,6 +13,9 @@ namespace OrleansPbft.Server;
 [Alias("OrleansPbft.IGatewayGrainV2")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
 {
+    /// <summary>How long <see cref="Receive"/> waits for a reply before it returns an empty result.</summary>
+    static readonly TimeSpan MaxWait = TimeSpan.FromMilliseconds(100);
+
     /// <summary>
     /// Describes the cluster, as <c>GET /v1/cluster</c> does. A caller that relies on the answer trusts this one silo.
     /// </summary>

@@ -1,0 +1,97 @@
+using System.Text.Json.Serialization;
+using Microsoft.OpenApi;
+using OrleansPbft.AspNetCore;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+using static OrleansPbft.Server.ApiSchemas;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Adds the grains, the outbox and the relay to the <see cref="HttpApi"/>.</summary>
+internal static class GrainsHttpApi
+{
+    private const string RelayPath = "/v1/relay";
+
+    extension(SiloServices silo)
+    {
+        public GrainClasses GrainClasses => silo.Container.GetRequiredService<GrainClasses>();
+
+        public GrainMonitor GrainMonitor => silo.Container.GetRequiredService<GrainMonitor>();
+
+        public OutboxWorker Outbox => silo.Container.GetRequiredService<OutboxWorker>();
+    }
+
+    public static void Add(IServiceCollection server)
+    {
+        server.ConfigureHttpJsonOptions(static json =>
+            json.SerializerOptions.TypeInfoResolverChain.Insert(0, GrainsJson.Default)
+        );
+        server.AddProblemDetails(static problems => problems.CustomizeProblemDetails += ExplainMediaType);
+        server.AddOpenApi("v1", static openApi => openApi
+                .AddOperationTransformer(GrainCaller.DescribeAsync)
+                .AddDocumentTransformer(
+                    static (document, context, _) =>
+                    {
+                        Complete(document.Components!.Schemas!);
+                        new GrainOperations(document).Add(
+                            context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
+                        );
+                        return Task.CompletedTask;
+                    }
+                ));
+    }
+
+    public static void Map(IEndpointRouteBuilder api)
+    {
+        var clients = api.ServiceProvider.GetRequiredService<SiloServices>().Clients;
+        api.MapGrainsApi();
+        api.MapGrainHistoryApi();
+        api.MapOutboxApi();
+        RelayApi
+            .Map(api, RelayPath, () => new CallRelay(clients.Application.Client, clients.ApplicationKey.ClientId))
+            .AllowApplication()
+            .WithMetadata(OperationLimiter.Marker)
+            .AddEndpointFilter(GrainsApi.RequireGrainsAsync)
+            .AddEndpointFilter(LedgerApi.RequireLedgerAsync);
+    }
+
+    private static void ExplainMediaType(ProblemDetailsContext context)
+    {
+        if (
+            context.ProblemDetails.Status == StatusCodes.Status415UnsupportedMediaType
+            && context.HttpContext.Request.Path.StartsWithSegments(RelayPath, StringComparison.OrdinalIgnoreCase)
+        )
+            context.ProblemDetails.Detail =
+                $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
+    }
+
+    /// <inheritdoc cref="ApiSchemas.Complete"/>
+    private static void Complete(IDictionary<string, IOpenApiSchema> schemas)
+    {
+        var text = ScalarOf(typeof(string));
+        schemas[nameof(EventPosition)] = ScalarOf(typeof(string));
+        schemas[nameof(HistoryEvent)].Properties!["data"] = new OpenApiSchema();
+        schemas[nameof(HistoryChange)].Properties!["key"] = new OpenApiSchema();
+        schemas[nameof(HistoryChange)].Properties!["value"] = new OpenApiSchema();
+        schemas[nameof(OperationAnswer)].Properties!["answer"] = OrNull(new OpenApiSchema());
+        schemas[nameof(GrainCall)] = ObjectOf([
+            new("grain", text),
+            new("key", text),
+            new("call", text),
+            new("args", ArrayOf(new OpenApiSchema())),
+            new("id", OrNull(ScalarOf(typeof(string))), IsRequired: false),
+        ]);
+    }
+}
+
+/// <summary>Reads and writes the JSON of the grains' routes.</summary>
+[JsonSerializable(typeof(CallerDocument))]
+[JsonSerializable(typeof(MethodDocument[]))]
+[JsonSerializable(typeof(GrainCall))]
+[JsonSerializable(typeof(GrainContract[]))]
+[JsonSerializable(typeof(GrainOperationTrace[]))]
+[JsonSerializable(typeof(MethodProfile))]
+[JsonSerializable(typeof(IndexPage))]
+[JsonSerializable(typeof(IndexStatus[]))]
+[JsonSerializable(typeof(KeyPage))]
+internal sealed partial class GrainsJson : JsonSerializerContext;

@@ -1,0 +1,26 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Services;
+
+/// <summary>Imports the grains' lines of an export in two passes, which write and then check them.</summary>
+internal interface IGrainImport
+{
+    long Grains { get; }
+
+    long Clients { get; }
+
+    long LeftOut { get; }
+
+    HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
+
+    void Write(ExportedEntry line);
+
+    void EndWriting(Action save);
+
+    void Check(Row entry);
+
+    /// <summary>Returns a sentence for each member that the checked lines lack.</summary>
+    string[] DescribeMissing();
+
+    void EndChecking();
+}
