@@ -60,10 +60,10 @@ command.SetAction(async parsed =>
         return 0;
     }
 
-    await using var federation = new AttackedFederation(parsed.GetValue(folder));
-    await federation.StartAsync(parsed.GetValue(port));
+    await using var federation = new AttackedFederation(parsed.GetValue(folder), parsed.GetValue(port));
+    await federation.StartAsync();
     using var honest = new ChildProcess(
-        federation.PathOf("callers.log"),
+        Path.Combine(federation.Root, "callers.log"),
         nameof(HonestCallers),
         federation.Folder,
         $"{parsed.GetValue(callers)}"

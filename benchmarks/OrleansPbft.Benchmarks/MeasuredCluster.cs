@@ -17,22 +17,26 @@ internal enum ClusterKind
 }
 
 /// <summary>A cluster of real silo processes on loopback, by default a durable federation.</summary>
-/// <remarks>
-/// The launcher of the end-to-end tests is unfit for measuring: it runs only the current version, has the test
-/// framework's time limits, and keeps .NET from optimizing hot code.
-/// </remarks>
-/// <param name="port">
-/// Replica i is reached at port + i. Add 100 for its HTTP API, 200 for its listener behind a delaying relay, 300 for
-/// its metrics, and 1,000 for its Orleans gateway.
-/// </param>
-internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port) : IDisposable
+internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
 {
-    private readonly Workspace _workspace = new("federation");
-    private readonly Process?[] _silos = new Process?[replicas];
+    private const int PortsInRange = 100;
+
+    private readonly Workspace _workspace;
+    private readonly Checkout _checkout;
+    private readonly int _replicas;
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
     private readonly List<TcpProxy> _relays = [];
     private LoadProcess? _load;
+
+    /// <param name="checkout">The version whose console and silos run.</param>
+    /// <param name="port">The first of four ranges of 100 ports. The last range is for metrics.</param>
+    public MeasuredCluster(Checkout checkout, int replicas, int port)
+        : this(new Workspace("federation"), checkout, replicas, port) { }
+
+    private MeasuredCluster(Workspace workspace, Checkout checkout, int replicas, int port)
+        : base(workspace.Folder, replicas, port, PortsInRange) =>
+        (_workspace, _checkout, _replicas) = (workspace, checkout, replicas);
 
     public ClusterKind Kind { get; init; }
 
@@ -45,13 +49,8 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     /// <summary>The one-way network delay that relays add between any two processes.</summary>
     public TimeSpan Delay { get; init; }
 
-    /// <summary>Settings for the silos, as on their command line.</summary>
-    public string[] Settings { get; init; } = [];
-
-    public string ClientFolder => Path.Combine(Cluster, "client");
-
     public LoadProcess Load =>
-        _load ??= new(_workspace.Start((Grains ?? checkout.Load).Command(Target)), _silos.OfType<Process>())
+        _load ??= new(_workspace.Start((Grains ?? _checkout.Load).Command(Target)), Silos)
         {
             HasOrderedKeys = HasOrderedKeys,
         };
@@ -67,15 +66,21 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     /// <summary>The size of the first replica's files, in MiB.</summary>
     public double Disk =>
-        new DirectoryInfo(MemberOf(0))
+        new DirectoryInfo(FolderOf(0))
             .GetFiles("*", SearchOption.AllDirectories)
             .Sum(static file => file.Exists ? file.Length : 0) / 1048576.0;
 
     /// <summary>The processor time that a silo has used so far, on average.</summary>
     public TimeSpan ProcessorTime =>
-        TimeSpan.FromSeconds(_silos.OfType<Process>().Average(static silo => silo.TotalProcessorTime.TotalSeconds));
+        TimeSpan.FromSeconds(Silos.Average(static silo => silo.TotalProcessorTime.TotalSeconds));
 
-    private string Cluster => Path.Combine(_workspace.Folder, "cluster");
+    protected override bool IsOneOrleansCluster => Kind == ClusterKind.OrleansCluster;
+
+    protected override bool IsProxied => _relays.Count > 0;
+
+    private bool IsLocal => Kind is ClusterKind.LocalInMemory or ClusterKind.LocalWithJournals;
+
+    private IEnumerable<Process> Silos => Running.Select(replica => this[replica]);
 
     private string Target => Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}";
 
@@ -83,46 +88,32 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     /// <param name="keyOptions">Further arguments for <c>pbft keys init</c>.</param>
     public async Task StartAsync(params string[] keyOptions)
     {
-        if (Kind is ClusterKind.LocalInMemory or ClusterKind.LocalWithJournals)
+        if (IsLocal)
         {
-            Directory.CreateDirectory(MemberOf(0));
-            await StartAsync(0, executed: 0);
+            Directory.CreateDirectory(FolderOf(0));
+            await StartAsync(0);
             return;
         }
 
-        for (var replica = 0; replica < replicas && Delay > TimeSpan.Zero; replica++)
+        for (var replica = 0; replica < _replicas && Delay > TimeSpan.Zero; replica++)
         {
-            _relays.Add(new(target: port + 200 + replica) { Delay = Delay });
-            _relays[replica].Listen(port + replica);
+            _relays.Add(new(target: HiddenPortOf(replica)) { Delay = Delay });
+            _relays[replica].Listen(PortOf(replica));
         }
 
-        await RunConsoleAsync([
-            "keys",
-            "init",
-            "--replicas",
-            $"{replicas}",
-            "--out",
-            Cluster,
-            "--port",
-            $"{port}",
-            "--http-port",
-            $"{port + 100}",
-            .. keyOptions,
-            .. Grains is not null ? ["--service", "Grains"] : Array.Empty<string>(),
-            .. Kind == ClusterKind.OrleansCluster ? ["--access", "Open"] : Array.Empty<string>(),
-        ]);
-        await Task.WhenAll(Enumerable.Range(0, replicas).Select(replica => StartAsync(replica, executed: 0)));
+        await CreateKeysAsync(Grains is null ? keyOptions : [.. keyOptions, "--service=Grains"]);
+        await StartAllAsync();
     }
 
     /// <summary>Like <see cref="StartAsync(string[])"/>, for a federation with the <see cref="Workload.AuthorityKey"/>.</summary>
     public async Task StartWithAuthorityAsync(params string[] keyOptions)
     {
         using var authority = KeyPair.Create();
-        var domain = checkout.HasDomains ? $"domain={Workload.Domain} member=replica-0 keys=" : "";
+        var domain = _checkout.HasDomains ? $"domain={Workload.Domain} member=replica-0 keys=" : "";
         await StartAsync([.. keyOptions, "--role-authority", $"{domain}{authority.ClientId}"]);
         var keyFile = Path.Combine(ClientFolder, Workload.AuthorityKey);
         KeyFile.Save(keyFile, authority);
-        if (!checkout.HasDomains)
+        if (!_checkout.HasDomains)
             await RunConsoleAsync(["--config", ClientFolder, "--timeout", "120", "keys", "allow", keyFile]);
     }
 
@@ -133,32 +124,31 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
             .GetProperty("storage")
             .Deserialize<StateStorageDocument>(JsonSerializerOptions.Web)!;
 
-    public Uri EndpointOf(int replica) => new($"http://127.0.0.1:{port + 100 + replica}");
-
     public async Task<int> FindPrimaryAsync()
     {
-        var statuses = await Task.WhenAll(Enumerable.Range(0, replicas).Select(StatusAsync));
-        return (int)(statuses.Max(static status => status.GetProperty("view").GetInt64()) % replicas);
+        var statuses = await Task.WhenAll(Enumerable.Range(0, _replicas).Select(StatusAsync));
+        return (int)(statuses.Max(static status => status.GetProperty("view").GetInt64()) % _replicas);
     }
 
     /// <summary>Sends a silo a signal, by a name such as TERM.</summary>
     public Task SignalAsync(int replica, string signal) =>
-        _workspace.RunAsync(new("kill", ["-s", signal, $"{_silos[replica]!.Id}"]));
+        _workspace.RunAsync(new("kill", ["-s", signal, $"{this[replica].Id}"]));
 
     /// <summary>Confines all threads of the running silos to the cores with these numbers.</summary>
     public async Task PinAsync(int[] cores)
     {
         var list = string.Join(',', cores);
-        foreach (var silo in _silos)
-            await _workspace.RunAsync(new("taskset", ["--all-tasks", "--cpu-list", "--pid", list, $"{silo!.Id}"]));
+        foreach (var silo in Silos)
+            await _workspace.RunAsync(new("taskset", ["--all-tasks", "--cpu-list", "--pid", list, $"{silo.Id}"]));
     }
 
     /// <summary>Kills a silo if it still runs, starts it again, and waits until it has caught up.</summary>
     public async Task ReplaceAsync(int replica)
     {
-        var next = await StatusAsync((replica + 1) % replicas);
-        Kill(replica);
-        await StartAsync(replica, next.GetProperty("lastExecuted").GetInt64());
+        var next = await StatusAsync((replica + 1) % _replicas);
+        await KillAsync(replica);
+        Begin(replica);
+        await WaitUntilExecutedAsync(replica, next.GetProperty("lastExecuted").GetInt64());
     }
 
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
@@ -175,9 +165,7 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     public async Task<Dictionary<string, int>> CountViewChangesAsync()
     {
         var pages = await Task.WhenAll(
-            Enumerable
-                .Range(0, replicas)
-                .Select(replica => _http.GetStringAsync($"http://127.0.0.1:{port + 300 + replica}/metrics"))
+            Enumerable.Range(0, _replicas).Select(replica => _http.GetStringAsync($"{MonitoringOf(replica)}/metrics"))
         );
         return Regex
             .Matches(
@@ -194,11 +182,12 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
     /// </summary>
     public async Task<double> RestartAsync()
     {
-        var executed = await ExecutedAsync(replicas - 1)
+        var executed = await ExecutedAsync(_replicas - 1)
             ?? throw new InvalidOperationException("The silo does not answer.");
-        Kill(replicas - 1);
+        await KillAsync(_replicas - 1);
         var clock = Stopwatch.StartNew();
-        await StartAsync(replicas - 1, executed);
+        Begin(_replicas - 1);
+        await WaitUntilExecutedAsync(_replicas - 1, executed);
         return clock.Elapsed.TotalSeconds;
     }
 
@@ -209,55 +198,61 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
         _http.Dispose();
     }
 
-    private double[] ReadMiB(Func<Process, long> bytesOf) => Array.ConvertAll(_silos, silo =>
-        {
-            silo!.Refresh();
-            return bytesOf(silo) / 1048576.0;
-        });
+    protected override Task<string> RunConsoleAsync(string[] arguments) =>
+        _workspace.RunAsync(_checkout.Console.Command(arguments));
 
-    private string MemberOf(int replica) => Path.Combine(Cluster, $"replica-{replica}");
-
-    private Task<string> RunConsoleAsync(string[] arguments) =>
-        _workspace.RunAsync(checkout.Console.Command(arguments));
-
-    private string[] ArgumentsOf(int replica)
+    protected override IEnumerable<string> ArgumentsOf(int replica)
     {
-        string[] local = [$"--Pbft:Replicas={replicas}", $"--Urls=http://127.0.0.1:{port + 100}"];
+        string[] local = [$"--Pbft:Replicas={_replicas}", $"--Urls=http://{EndpointOf(0).Authority}"];
         // Old baselines keep journals only with Pbft:Durability. Newer versions refuse that setting.
-        var hasDurability = File.ReadAllText(Path.Combine(checkout.Folder, "docs/reference/options.md"))
+        var hasDurability = File.ReadAllText(Path.Combine(_checkout.Folder, "docs/reference/options.md"))
             .Contains("| `Durability` |", StringComparison.Ordinal);
         return Kind switch
         {
-            ClusterKind.Federation => ["--config", MemberOf(replica)],
-            ClusterKind.OrleansCluster => ["--config", MemberOf(replica), "--Pbft:Silos:File=../silos.json"],
+            _ when IsProxied => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
+            _ when !IsLocal => base.ArgumentsOf(replica),
             ClusterKind.LocalInMemory => local,
-            _ when hasDurability => [.. local, $"--Pbft:JournalDirectory={Cluster}/data", "--Pbft:Durability=Sync"],
-            _ => [.. local, $"--Pbft:JournalDirectory={Cluster}/data"],
+            _ when hasDurability => [.. local, $"--Pbft:JournalDirectory={Folder}/data", "--Pbft:Durability=Sync"],
+            _ => [.. local, $"--Pbft:JournalDirectory={Folder}/data"],
         };
     }
 
-    private async Task StartAsync(int replica, long executed)
+    protected override Process Launch(int replica, string[] arguments)
     {
-        string[] behindRelay =
-        [
-            $"--Pbft:Links:Listen=127.0.0.1:{port + 200 + replica}",
-            $"--Pbft:Monitoring:Urls=http://127.0.0.1:{port + 300 + replica}",
-        ];
-        var command = (Grains ?? checkout.Silo).Command([
-            .. ArgumentsOf(replica),
-            .. Settings,
-            .. _relays.Count > 0 ? behindRelay : [],
-        ]);
-        var silo = _silos[replica] = _workspace.Start(command);
-        silo.OutputDataReceived += (_, line) =>
-            File.AppendAllLines(Path.Combine(MemberOf(replica), "silo.log"), [line.Data ?? ""]);
+        var silo = _workspace.Start((Grains ?? _checkout.Silo).Command(arguments));
+        silo.OutputDataReceived += (_, line) => File.AppendAllLines(LogOf(replica), [line.Data ?? ""]);
         silo.BeginOutputReadLine();
+        return silo;
+    }
+
+    protected override Task WaitUntilServingAsync(int[] started) =>
+        Task.WhenAll(started.Select(replica => WaitUntilExecutedAsync(replica, executed: 0)));
+
+    protected override Task KillAsync(Process silo)
+    {
+        silo.Kill();
+        return silo.WaitForExitAsync();
+    }
+
+    private double[] ReadMiB(Func<Process, long> bytesOf) =>
+        [
+            .. Silos.Select(silo =>
+            {
+                silo.Refresh();
+                return bytesOf(silo) / 1048576.0;
+            }),
+        ];
+
+    private string LogOf(int replica) => Path.Combine(FolderOf(replica), "silo.log");
+
+    private string MonitoringOf(int replica) => $"http://127.0.0.1:{HiddenPortOf(replica) + PortsInRange}";
+
+    private async Task WaitUntilExecutedAsync(int replica, long executed)
+    {
         while (!(await ExecutedAsync(replica) >= executed))
         {
-            if (silo.HasExited)
-                throw new InvalidOperationException(
-                    await File.ReadAllTextAsync(Path.Combine(MemberOf(replica), "silo.log"))
-                );
+            if (this[replica].HasExited)
+                throw new InvalidOperationException(await File.ReadAllTextAsync(LogOf(replica)));
             await Task.Delay(50);
         }
     }
@@ -277,12 +272,4 @@ internal sealed class MeasuredCluster(Checkout checkout, int replicas, int port)
 
     private Task<JsonElement> StatusAsync(int replica) =>
         _http.GetFromJsonAsync<JsonElement>(new Uri(EndpointOf(replica), $"v1/replicas/{replica}"));
-
-    private void Kill(int replica)
-    {
-        var silo = _silos[replica];
-        _silos[replica] = null;
-        silo?.Kill();
-        silo?.WaitForExit();
-    }
 }

@@ -17,7 +17,7 @@ public sealed class CredentialTests
     [Fact]
     public async Task A_silo_of_another_cluster_at_a_members_address_is_refused_and_both_sides_say_why()
     {
-        await using var federation = await Federation.StartAsync(without: 2);
+        await using var federation = await Federation.CreateAndStartAsync(without: 2);
         var port = federation.File.Current.Members[0].Address.Port;
         await Federation.RunAsync("keys", "init", "--out", federation.PathOf("other"), "--port", $"{port}");
 
@@ -56,7 +56,7 @@ public sealed class CredentialTests
     [Fact]
     public async Task A_stranger_that_claims_to_be_a_replica_is_refused()
     {
-        await using var federation = await Federation.StartAsync(without: [1, 2, 3]);
+        await using var federation = await Federation.CreateAndStartAsync(without: [1, 2, 3]);
         using var stranger = KeyPair.Create();
         using var certificate = TlsCertificate.Create(stranger);
 

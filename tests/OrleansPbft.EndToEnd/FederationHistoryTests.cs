@@ -18,7 +18,7 @@ public sealed class FederationHistoryTests
     [Fact]
     public async Task Each_silo_reports_its_own_end_of_the_messages_and_the_console_merges_them()
     {
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
         var (exitCode, put) = await federation.AskAsync("put", "greeting", "hello", "--json");
         Assert.Equal(0, exitCode);
         var id = $"n{JsonDocument.Parse(put).RootElement.GetProperty("sequence").GetInt64()}";

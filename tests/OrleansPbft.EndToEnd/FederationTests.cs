@@ -19,7 +19,7 @@ public sealed class FederationTests
     [Fact]
     public async Task A_federation_survives_killing_and_restarting_each_silo_in_turn()
     {
-        await using var federation = await Federation.StartAsync(without: 3);
+        await using var federation = await Federation.CreateAndStartAsync(without: 3);
 
         for (var replica = 3; replica >= 2; replica--)
         {
@@ -49,7 +49,7 @@ public sealed class FederationTests
     public async Task A_federation_works_without_a_paused_silo_and_accepts_it_again()
     {
         Requires.Unix("signals");
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
         using var two = await federation.ApiOfAsync(2);
         Assert.Equal((0, true), Brief(await federation.AskAsync("put", "a", "1"), "a = 1"));
 
@@ -92,7 +92,7 @@ public sealed class FederationTests
     [Fact]
     public async Task A_program_connects_with_the_folder_of_a_client()
     {
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
         await using var client = await PbftClient.ConnectAsync(
             new() { Folder = federation.PathOf("client"), RequestTimeout = SafetyNet.Limit },
             Cancelled
@@ -107,7 +107,7 @@ public sealed class FederationTests
     [Fact]
     public async Task A_client_is_allowed_and_removed_everywhere_at_once()
     {
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
         var bob = federation.PathOf("bob");
         await Federation.RunAsync(
             "keys",
@@ -152,7 +152,7 @@ public sealed class FederationTests
     public async Task A_silo_does_not_start_with_an_invalid_configuration_and_says_why()
     {
         Requires.Unix("file modes");
-        await using var federation = await Federation.StartAsync(without: [0, 1, 2, 3]);
+        await using var federation = await Federation.CreateAndStartAsync(without: [0, 1, 2, 3]);
         var folder = federation.PathOf("replica-0");
         File.SetUnixFileMode(Path.Combine(folder, "client.pem"), UnixFileMode.UserRead | UnixFileMode.OtherRead);
         File.Delete(federation.PathOf("replica-2", "identity.pem"));

@@ -27,7 +27,7 @@ public sealed class IdleTests
     public async Task The_members_of_a_federation_rarely_wake_up()
     {
         Requires.Linux("/proc");
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
 
         await Task.WhenAll(
             from replica in Enumerable.Range(0, 4)

@@ -4,18 +4,24 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Attacks;
 
 /// <summary>Four silos with default options, grains, a filled key-value store and a ledger, and the attacker's keys.</summary>
 /// <param name="keptFolder">Null for a temporary folder.</param>
-internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
+internal sealed class AttackedFederation(string? keptFolder, int port)
+    : FederationRig<ChildProcess>(
+        Directory.CreateDirectory(keptFolder ?? Path.Combine("artifacts", $"attacks-{Guid.NewGuid():N}")).FullName,
+        Replicas,
+        port,
+        portsInRange: Replicas
+    ),
+        IAsyncDisposable
 {
     public const int Replicas = 4;
     public const int FaultyReplica = Replicas - 1;
-    public const string ClientFolder = "cluster/client";
 
-    private readonly List<ChildProcess> _silos = [];
     private readonly HashSet<Delegate> _prepared = [];
     private EpochFollower? _connection;
     private PbftClient? _client;
@@ -25,36 +31,36 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
 
     public static string FaultyMember => $"replica-{FaultyReplica}";
 
-    public string Folder { get; } =
-        Directory.CreateDirectory(keptFolder ?? Path.Combine("artifacts", $"attacks-{Guid.NewGuid():N}")).FullName;
-
     /// <summary>The attacking client. It is a role authority, so that no operation is refused early.</summary>
-    public KeyPair AttackerKey => field ??= KeyFile.LoadOrCreate(PathOf("attacker.pem"));
+    public KeyPair AttackerKey => field ??= KeyFile.LoadOrCreate(Path.Combine(Root, "attacker.pem"));
 
     /// <summary>A client of the cluster file, which may change the list of clients. It also prepares the attacks.</summary>
     public KeyPair FounderKey => field ??= Target.CreateKeys();
 
-    public KeyPair FaultyAdminKey => field ??= KeyFile.Load(PathOf($"cluster/{FaultyMember}/{ConfigFolder.AdminKey}"));
+    public KeyPair FaultyAdminKey => field ??= KeyFile.Load(PathOf(FaultyMember, ConfigFolder.AdminKey));
 
-    public ClusterTarget Target => ClusterTarget.Federation(PathOf(ClientFolder));
+    public ClusterTarget Target => ClusterTarget.Federation(ClientFolder);
 
     public ClusterInfo Cluster => _connection!.Cluster;
 
-    public ChildProcess FaultySilo => _silos[FaultyReplica];
+    public ChildProcess FaultySilo => this[FaultyReplica];
 
-    public IEnumerable<ChildProcess> CorrectSilos => _silos.Take(FaultyReplica);
+    public IEnumerable<ChildProcess> CorrectSilos => Silos.Take(FaultyReplica);
 
-    public string PathOf(string name) => Path.Combine(Folder, name);
+    private IEnumerable<ChildProcess> Silos => Running.Select(replica => this[replica]);
 
-    public async Task StartAsync(int port)
+    public async Task StartAsync()
     {
-        await Console.Error.WriteLineAsync($"Starting a federation in {Folder}");
-        if (!Directory.Exists(PathOf("cluster")))
-            await CreateKeysAsync(port);
-        for (var i = 0; i < Replicas; i++)
-            _silos.Add(new(PathOf($"replica-{i}.log"), nameof(ProbedSilo), "--config", PathOf($"cluster/replica-{i}")));
-        await WaitUntilReadyAsync();
-        _connection = Target.Connect(await Target.DescribeAsync(CancellationToken.None), FounderKey);
+        await Console.Error.WriteLineAsync($"Starting a federation in {Root}");
+        if (!Directory.Exists(Folder))
+            await CreateKeysAsync(
+                $"--service={GrainCall.Service},{KeyValueAttacks.Service}",
+                "--option=LedgerMiB=1024",
+                "--role-authority",
+                $"domain={GrainAttacks.OwnDomain} member={FaultyMember} keys={AttackerKey.ClientId} roles={string.Join(',', GrainAttacks.Roles)}"
+            );
+        await StartAllAsync();
+        _connection = Target.Connect(Target.Cluster!, FounderKey);
         _client = _connection.CreateClient(FounderKey, new() { RequestTimeout = TimeSpan.FromMinutes(1) });
 
         using var honest = KeyFile.LoadOrCreate(PathOf(HonestCallers.KeyName));
@@ -71,18 +77,18 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
 
     public async Task WaitUntilReadyAsync()
     {
-        foreach (var silo in _silos)
+        foreach (var silo in Silos)
             await silo.WaitUntilAsync<bool>(static isReady => isReady, nameof(ProbedSilo.IsReady));
     }
 
     /// <summary>Waits until scheduled work has run, which would lower the next baseline.</summary>
     public Task WaitForScheduledWorkAsync() =>
-        _silos[0].WaitUntilAsync<bool>(static hasWork => !hasWork, nameof(ProbedSilo.HasScheduledWork));
+        this[0].WaitUntilAsync<bool>(static hasWork => !hasWork, nameof(ProbedSilo.HasScheduledWork));
 
     /// <summary>Makes replica 0 the primary, so that the faulty replica stays a backup for the next two terms.</summary>
     public Task RotateToFirstAsync() =>
         Task.WhenAll(
-            _silos.Select(static silo =>
+            Silos.Select(static silo =>
                 silo.WaitUntilAsync<bool>(static isFirst => isFirst, nameof(ProbedSilo.ResignUnlessFirst))
             )
         );
@@ -90,7 +96,7 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
     /// <summary>Has the faulty member allow new keys, which then belong to its organisation.</summary>
     public async Task<KeyPair[]> AllowKeysAsync(int count)
     {
-        using var member = KeyFile.Load(PathOf($"cluster/{FaultyMember}/{ConfigFolder.ClientKey}"));
+        using var member = KeyFile.Load(PathOf(FaultyMember, ConfigFolder.ClientKey));
         await using var connection = Target.Connect(Cluster, member);
         await using var client = connection.CreateClient(member, new());
         KeyPair[] keys = [.. Enumerable.Range(0, count).Select(static _ => KeyPair.Create())];
@@ -115,7 +121,7 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
         for (var isDrained = false; !isDrained; )
         {
             isDrained = await Task.WhenAny(drained, Task.Delay(50)) == drained;
-            await Task.WhenAll(_silos.Select(static silo => silo.AskAsync<bool>(nameof(ProbedSilo.ForgiveDebts))));
+            await Task.WhenAll(Silos.Select(static silo => silo.AskAsync<bool>(nameof(ProbedSilo.ForgiveDebts))));
         }
 
         await drained;
@@ -157,9 +163,9 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
     /// <summary>Returns by how much a <see cref="ProbedSilo.Count"/> of replica 0 grows during an attack.</summary>
     public async Task<long> CountAsync(string what, Func<Task> attack)
     {
-        var before = await _silos[0].AskAsync<long>(nameof(ProbedSilo.Count), what);
+        var before = await this[0].AskAsync<long>(nameof(ProbedSilo.Count), what);
         await attack();
-        return await _silos[0].AskAsync<long>(nameof(ProbedSilo.Count), what) - before;
+        return await this[0].AskAsync<long>(nameof(ProbedSilo.Count), what) - before;
     }
 
     public async Task<StepReport> TakeLongestStepAsync()
@@ -176,33 +182,30 @@ internal sealed class AttackedFederation(string? keptFolder) : IAsyncDisposable
             await _client.DisposeAsync();
         if (_connection is not null)
             await _connection.DisposeAsync();
-        _silos.ForEach(static silo => silo.Dispose());
+        await KillAllAsync();
         if (keptFolder is null)
-            Directory.Delete(Folder, recursive: true);
+            Directory.Delete(Root, recursive: true);
     }
 
-    private async Task CreateKeysAsync(int port)
+    protected override ChildProcess Launch(int replica, string[] arguments) =>
+        new(Path.Combine(Root, $"replica-{replica}.log"), [nameof(ProbedSilo), .. arguments]);
+
+    protected override Task WaitUntilServingAsync(int[] started) => WaitUntilReadyAsync();
+
+    protected override Task KillAsync(ChildProcess silo) => Task.Run(silo.Dispose);
+
+    protected override async Task<string> RunConsoleAsync(string[] arguments)
     {
         var console = GetType()
             .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
             .Single(static entry => entry.Key == "Console");
-        string[] arguments =
-        [
-            console.Value!,
-            "keys",
-            "init",
-            $"--out={PathOf("cluster")}",
-            $"--port={port}",
-            $"--http-port={port + Replicas}",
-            $"--service={GrainCall.Service},{KeyValueAttacks.Service}",
-            "--option=LedgerMiB=1024",
-            "--role-authority",
-            $"domain={GrainAttacks.OwnDomain} member={FaultyMember} keys={AttackerKey.ClientId} roles={string.Join(',', GrainAttacks.Roles)}",
-        ];
-        using var process = Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardOutput = true })!;
+        using var process = Process.Start(
+            new ProcessStartInfo("dotnet", [console.Value!, .. arguments]) { RedirectStandardOutput = true }
+        )!;
         var output = await process.StandardOutput.ReadToEndAsync();
         await process.WaitForExitAsync();
-        if (process.ExitCode != 0)
-            throw new InvalidOperationException($"The console could not make the keys. {output}");
+        return process.ExitCode == 0
+            ? output
+            : throw new InvalidOperationException($"The console has failed. {output}");
     }
 }

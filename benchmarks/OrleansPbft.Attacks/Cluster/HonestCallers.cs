@@ -23,11 +23,7 @@ internal sealed class HonestCallers(PbftClient client)
     public static async Task<int> RunAsync(string folder, int count)
     {
         await using var client = await PbftClient.ConnectAsync(
-            new()
-            {
-                Folder = Path.Combine(folder, AttackedFederation.ClientFolder),
-                KeyFile = Path.Combine(folder, KeyName),
-            }
+            new() { Folder = Path.Combine(folder, "client"), KeyFile = Path.Combine(folder, KeyName) }
         );
         var callers = new HonestCallers(client);
         ChildProcess.Serve(_ => callers.TakeReport());

@@ -13,7 +13,7 @@ public sealed class MemberTests(BrowserFixture browser)
     [Fact]
     public async Task The_dashboard_shows_members_proposals_and_history_and_follows_into_the_next_epoch()
     {
-        await using var federation = await Federation.StartAsync();
+        await using var federation = await Federation.CreateAndStartAsync();
         using var api = await federation.ApiOfAsync(1);
         await using var dashboard = await browser.OpenAsync(api.BaseAddress!);
         var page = dashboard.Page;

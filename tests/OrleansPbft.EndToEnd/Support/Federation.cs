@@ -1,5 +1,3 @@
-using System.Collections.Concurrent;
-using System.Globalization;
 using System.Text.Json;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
@@ -11,9 +9,9 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>
 /// Four silos with a replica each, in a folder of their own: a federation, with one process for each organisation, or
-/// one Orleans cluster. More members can join. Each keeps its number here, whatever its replica's id in an epoch is.
+/// one Orleans cluster. More members can join.
 /// </summary>
-internal sealed class Federation : IAsyncDisposable
+internal sealed class Federation : FederationRig<ProgramProcess>, IAsyncDisposable
 {
     public const int Replicas = 4;
 
@@ -30,25 +28,24 @@ internal sealed class Federation : IAsyncDisposable
     /// </summary>
     public static readonly string[] SmallWindow = ["--option", "CheckpointInterval=8", "--option", "LogWindow=16"];
 
-    // A federation has three ranges of ports: for the members' addresses, for HTTP, and for gateways or behind proxies.
     private const int MaxMembers = 12;
 
-    private readonly ConcurrentDictionary<int, ProgramProcess> _silos = [];
-    private readonly int _port;
+    private readonly bool _isOneOrleansCluster;
     private CheckedLoad? _load;
 
-    private Federation(string folder, int port) => (Folder, _port) = (folder, port);
-
-    public string Folder { get; }
+    private Federation(bool isOneOrleansCluster)
+        : base(
+            Directory.CreateTempSubdirectory("orleanspbft-federation-").FullName,
+            Replicas,
+            FreePorts().Port,
+            MaxMembers
+        ) => _isOneOrleansCluster = isOneOrleansCluster;
 
     /// <summary>The program that each silo runs.</summary>
     public string Program { get; set; } = "Silo";
 
     /// <summary>Chooses the program of a member's silo at each start, in place of <see cref="Program"/>.</summary>
     public Func<int, string>? ProgramOf { get; set; }
-
-    /// <summary>The settings with which every silo is started.</summary>
-    public string[] Settings { get; init; } = [];
 
     /// <summary>The environment variables of every silo and of the console.</summary>
     public (string Name, string Value)[] Environment { get; init; } = [];
@@ -69,13 +66,14 @@ internal sealed class Federation : IAsyncDisposable
     /// The addresses of the HTTP APIs, if the silos are one Orleans cluster. Clients and the console use these. Null
     /// for a federation.
     /// </summary>
-    public Uri[]? Silos { get; private init; }
+    public Uri[]? Silos => IsOneOrleansCluster ? [.. Enumerable.Range(0, MaxMembers).Select(EndpointOf)] : null;
 
-    /// <summary>The process of a replica's silo.</summary>
-    public ProgramProcess this[int replica] => _silos[replica];
+    protected override bool IsOneOrleansCluster => _isOneOrleansCluster;
+
+    protected override bool IsProxied => Network is not null;
 
     /// <summary>Makes keys, and starts all silos except those left out.</summary>
-    public static async Task<Federation> StartAsync(params int[] without)
+    public static async Task<Federation> CreateAndStartAsync(params int[] without)
     {
         var federation = await CreateAsync();
         await federation.StartAllAsync(without);
@@ -100,49 +98,17 @@ internal sealed class Federation : IAsyncDisposable
     {
         if (isProxied)
             Requires.Linux("/proc, which tells the proxies who has connected");
-        var folder = Path.Combine(Directory.CreateTempSubdirectory("orleanspbft-federation-").FullName, "cluster");
-        var (port, httpPort) = FreePorts();
-        if (isOneOrleansCluster)
-        {
-            keys = ["--access", "Open", .. keys ?? []];
-            settings =
-            [
-                "--Pbft:Silos:File=../silos.json",
-                $"--Pbft:Silos:GatewayPortOffset={Text(2 * MaxMembers)}",
-                .. settings ?? [],
-            ];
-        }
-
-        var (exitCode, output) = await RunAsync([
-            "keys",
-            "init",
-            "--out",
-            folder,
-            "--port",
-            Text(port),
-            "--http-port",
-            Text(httpPort),
-            .. keys ?? [],
-        ]);
-        Assert.True(exitCode == 0, output);
-        var federation = new Federation(folder, port)
+        var federation = new Federation(isOneOrleansCluster)
         {
             Program = program,
             Settings = settings ?? [],
             Environment = environment ?? [],
-            File = ClusterFile.Load(Path.Combine(folder, ConfigFolder.Cluster)),
-            Silos = isOneOrleansCluster
-                ?
-                [
-                    .. Enumerable
-                        .Range(httpPort, MaxMembers)
-                        .Select(static port => new Uri($"http://127.0.0.1:{Text(port)}")),
-                ]
-                : null,
         };
+        await federation.CreateKeysAsync(keys ?? []);
+        federation.File = ClusterFile.Load(federation.PathOf(ConfigFolder.Cluster));
         if (isProxied)
-            federation.Network = new(port, port + (2 * MaxMembers), replica =>
-                federation._silos.GetValueOrDefault(replica)?.Id
+            federation.Network = new(federation.PortOf(0), federation.HiddenPortOf(0), replica =>
+                federation.Find(replica)?.Id
             );
         return federation;
     }
@@ -161,50 +127,8 @@ internal sealed class Federation : IAsyncDisposable
         return [.. arguments[..end], .. options, .. arguments[end..]];
     }
 
-    public string PathOf(params string[] names) => Path.Combine([Folder, .. names]);
-
     /// <summary>A member's JournalDirectory.</summary>
     public string JournalOf(int replica) => PathOf($"replica-{replica}", "journal");
-
-    /// <summary>Starts the silo of a replica, and waits until it serves.</summary>
-    public Task StartAsync(int replica, params string[] settings) => ServingAsync([Begin(replica, settings)]);
-
-    /// <summary>Starts all silos that do not run.</summary>
-    public Task StartAllAsync(params int[] without) =>
-        ServingAsync([
-            .. Enumerable
-                .Range(0, Replicas)
-                .Where(i => !without.Contains(i) && !_silos.ContainsKey(i))
-                .Select(i => Begin(i)),
-        ]);
-
-    /// <summary>Starts the silo of a replica, and does not wait for it.</summary>
-    public ProgramProcess Begin(int replica, params string[] settings) =>
-        _silos[replica] = BeginAnother(replica, settings);
-
-    /// <summary>Starts one more process as the silo of a replica. It may refuse to serve.</summary>
-    public ProgramProcess BeginAnother(int replica, params string[] settings) =>
-        ProgramProcess.StartThrough(
-            Launcher(replica),
-            ProgramOf?.Invoke(replica) ?? Program,
-            [
-                "--config",
-                PathOf($"replica-{replica}"),
-                .. Settings,
-                .. Network is null
-                    ? (string[])[]
-                    : [$"--Pbft:Links:Listen=127.0.0.1:{Text(_port + (2 * MaxMembers) + replica)}"],
-                .. settings,
-            ],
-            EnvironmentOf?.Invoke(replica) ?? Environment
-        );
-
-    /// <summary>Kills a silo without a graceful shutdown.</summary>
-    public async Task KillAsync(int replica)
-    {
-        Assert.True(_silos.TryRemove(replica, out var silo));
-        await silo.DisposeAsync();
-    }
 
     /// <summary>
     /// Kills a silo and wipes its journal directory, as if its disk were lost. Of the member's keys, only the voting
@@ -216,9 +140,6 @@ internal sealed class Federation : IAsyncDisposable
         Directory.Delete(JournalOf(replica), recursive: true);
     }
 
-    /// <summary>Kills all running silos at once.</summary>
-    public Task KillAllAsync() => Task.WhenAll(_silos.Keys.ToArray().Select(KillAsync));
-
     /// <summary>Runs the console as the first client, against all silos.</summary>
     public Task<(int ExitCode, string Output)> AskAsync(params string[] arguments) =>
         RunInAsync(
@@ -227,7 +148,7 @@ internal sealed class Federation : IAsyncDisposable
                 .. arguments,
                 .. Silos is null
                     ? ["--config", PathOf("client")]
-                    : new[] { "--endpoint", Silos[_silos.Keys.Min()].ToString() },
+                    : new[] { "--endpoint", Silos[Running[0]].ToString() },
                 "--timeout",
                 "50",
             ]
@@ -236,10 +157,10 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>Runs the console as the administrator of a member, and asserts that it succeeds. Returns its JSON.</summary>
     public async Task<JsonElement> AdministerAsync(int member, params string[] arguments)
     {
-        var folder = PathOf($"replica-{member}");
+        var folder = FolderOf(member);
         string[] target = Silos is null
             ? ["--config", folder]
-            : ["--endpoint", Silos[_silos.ContainsKey(member) ? member : _silos.Keys.Min()].ToString()];
+            : ["--endpoint", Silos[Running.Contains(member) ? member : Running[0]].ToString()];
         string[] own = Silos is null || arguments[0] == "backup" ? [] : ["--folder", folder];
         await using var console = ProgramProcess.Start(
             "Client",
@@ -267,22 +188,16 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>Makes the keys of one more member. Returns its public file.</summary>
     public async Task<string> PrepareMemberAsync(int member, string host = "127.0.0.1")
     {
-        var folder = PathOf($"replica-{member}");
-        var (exitCode, output) = await RunAsync(
+        var folder = FolderOf(member);
+        await RunConsoleAsync([
             "keys",
             "member",
-            "--name",
-            $"replica-{member}",
-            "--address",
-            $"{host}:{Text(_port + member)}",
-            "--http-port",
-            Text(_port + MaxMembers + member),
-            "--out",
-            folder,
-            "--cluster",
-            PathOf($"replica-{_silos.Keys.Max()}", ConfigFolder.Cluster)
-        );
-        Assert.True(exitCode == 0, output);
+            $"--name=replica-{member}",
+            $"--address={host}:{PortOf(member)}",
+            $"--http-port={EndpointOf(member).Port}",
+            $"--out={folder}",
+            $"--cluster={Path.Combine(FolderOf(Running[^1]), ConfigFolder.Cluster)}",
+        ]);
         return Path.Combine(folder, ConfigFolder.Member);
     }
 
@@ -302,7 +217,7 @@ internal sealed class Federation : IAsyncDisposable
     /// <summary>The operator's HTTP API of one silo.</summary>
     public async Task<HttpClient> ApiOfAsync(int replica)
     {
-        var line = await _silos[replica].LineAsync("  HTTP API");
+        var line = await this[replica].LineAsync("  HTTP API");
         return new()
         {
             BaseAddress = new(
@@ -333,7 +248,7 @@ internal sealed class Federation : IAsyncDisposable
     }
 
     /// <summary>The cluster, up to the newest epoch that a running silo has entered.</summary>
-    public ClusterFile Newest() => NewestOf(_silos.Keys);
+    public ClusterFile Newest() => NewestOf(Running);
 
     /// <summary>The cluster, up to the newest epoch in the folders of these members.</summary>
     public ClusterFile NewestOf(IEnumerable<int> members) =>
@@ -346,7 +261,7 @@ internal sealed class Federation : IAsyncDisposable
     public Task<StatusDocument> StatusAsync() =>
         Silos is null
             ? FederationStatus.FetchAsync(Newest().Current, keys: null, TestContext.Current.CancellationToken)
-            : StatusDocument.FetchAsync(Silos[_silos.Keys.Min()], TestContext.Current.CancellationToken);
+            : StatusDocument.FetchAsync(Silos[Running[0]], TestContext.Current.CancellationToken);
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>
     public async Task CaughtUpAsync(int replica)
@@ -398,33 +313,45 @@ internal sealed class Federation : IAsyncDisposable
     public string Logs() =>
         string.Join(
             '\n',
-            _silos
-                .OrderBy(static silo => silo.Key)
-                .Select(static silo =>
-                    $"-- silo {silo.Key}\n{string.Join('\n', silo.Value.Output.Split('\n').TakeLast(25))}{silo.Value.Errors}"
-                )
+            Running.Select(replica =>
+                $"-- silo {replica}\n{string.Join('\n', this[replica].Output.Split('\n').TakeLast(25))}{this[replica].Errors}"
+            )
         );
 
     public async ValueTask DisposeAsync()
     {
-        foreach (var silo in _silos.Values)
-            await silo.DisposeAsync();
+        await KillAllAsync();
         if (Network is not null)
             await Network.DisposeAsync();
-        Directory.Delete(Path.GetDirectoryName(Folder)!, recursive: true);
+        Directory.Delete(Root, recursive: true);
     }
+
+    protected override async Task<string> RunConsoleAsync(string[] arguments)
+    {
+        var (exitCode, output) = await RunAsync(arguments);
+        Assert.True(exitCode == 0, output);
+        return output;
+    }
+
+    protected override ProgramProcess Launch(int replica, string[] arguments) =>
+        ProgramProcess.StartThrough(
+            Launcher(replica),
+            ProgramOf?.Invoke(replica) ?? Program,
+            arguments,
+            EnvironmentOf?.Invoke(replica) ?? Environment
+        );
+
+    protected override Task KillAsync(ProgramProcess silo) => silo.DisposeAsync().AsTask();
 
     /// <summary>
     /// Waits until silos serve. The load is light meanwhile: it would take most of the processor time that they need to
     /// start.
     /// </summary>
-    private async Task ServingAsync(ProgramProcess[] started)
+    protected override async Task WaitUntilServingAsync(int[] started)
     {
         _load?.IsLight = true;
-        foreach (var silo in started)
-            await silo.LineAsync("Serving.");
+        foreach (var replica in started)
+            await this[replica].LineAsync("Serving.");
         _load?.IsLight = false;
     }
-
-    private static string Text(int number) => number.ToString(CultureInfo.InvariantCulture);
 }
