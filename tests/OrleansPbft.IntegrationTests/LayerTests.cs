@@ -32,7 +32,8 @@ public sealed partial class LayerTests
         ),
         ["ReplicatedGrains"] = (
             Client,
-            ". Calls Classes CompilerServices Execution History Indexes Schemas Serialization Storage Streams | Testing"
+            ". Applier Calls Classes CompilerServices Execution History Indexes Roles Scheduling Schemas Serialization "
+                + "Storage Streams Upgrades | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),

@@ -147,8 +147,8 @@ public sealed class OutboxTests
             new MemberAnswer("replica-2", OutboxStatus.Cancelled, "No.")
         );
 
-        var signature = MemberKeys
-            .InputOf(id, answer)
+        var signature = answer
+            .InputFor(id)
             .Sign(silo.Services.GetRequiredService<Server.CurrentEpoch>().Cluster.KeyOf(new(1)));
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
             silo

@@ -35,7 +35,7 @@ internal sealed class GrainActivation
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = isBlank || Record.Members.Count > 0;
-        History = grain.History is null || transaction.HistoryPeriods is null ? null : new(this);
+        History = grain.History is null || transaction.Call is null ? null : new(this);
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();

@@ -60,6 +60,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public ServiceState State { get; }
 
+    /// <summary>The runner's call; null in a transaction that stores nothing, such as a check or a probe.</summary>
+    public RunningCall? Call { get; init; }
+
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
 
@@ -101,17 +104,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null, Relay?.ToString())
             : null;
 
-    /// <summary>The clients that may use the cluster; null if all may.</summary>
-    public IClientList? ListedClients { get; init; }
-
-    /// <summary>The quota of the current epoch.</summary>
-    public long MaxStateBytes { get; init; }
-
-    public RoleAuthorityList RoleAuthority
-    {
-        get => field ??= [];
-        init;
-    }
+    public RoleAuthorityList RoleAuthority => Call?.Runner.Settings.RoleAuthority ?? [];
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
@@ -125,15 +118,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The bytes that entries of histories have taken so far, including those that were rolled back.</summary>
     public long HistoryBytes { get; set; }
 
-    /// <inheritdoc cref="GrainSettings.Cluster"/>
-    public string Cluster { get; init; } = "";
-
-    /// <summary>Null if the transaction stores nothing.</summary>
-    public Func<HistoryPeriods>? HistoryPeriods { get; init; }
-
-    /// <summary>Receives what <see cref="UseSchema"/> is told; null if the transaction stores nothing.</summary>
-    public List<SchemaUse>? SchemaUses { get; init; }
-
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
     {
@@ -146,11 +130,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         Work is not null ? InvocationKind.Scheduled
         : _operation is null ? InvocationKind.Read
         : InvocationKind.Ordered;
-
-    /// <summary>
-    /// Is told of the transaction's outermost call before any code of the application runs; null for none.
-    /// </summary>
-    public ICallMonitor? Monitor { get; init; }
 
     /// <summary>The grain whose code runs.</summary>
     /// <exception cref="OperationRejectedException">
@@ -228,11 +207,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void SignIn(GrainUser? user) =>
         (User, _claimedUser) = (user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user), user);
 
+    /// <inheritdoc cref="ClientDirectory.Readmit"/>
+    public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller) =>
+        Clients.Readmit(caller, Call!.Runner.Settings.ListedClients);
+
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
     {
         var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? OwnOrigin;
-        Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
+        Call?.Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
     }
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
@@ -282,7 +265,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             // The client that caused this one-way call may have lost its access since. The call then still runs, but
             // without a caller and so without that client's rights. Dropping the call could leave work half done, such
             // as a transfer that has debited one account but not credited the other.
-            if (Clients.Readmit(call.Caller, ListedClients) is { } caller)
+            if (Readmit(call.Caller) is { } caller)
                 (Caller, User) = caller;
             Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
             var invocation = new OneWayInvocation(grain, path, call, sender);
@@ -439,8 +422,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Notes that the call relies on the schema of a class, or of one of its messages.</summary>
     public void UseSchema(GrainClass grain, MessageSlot? slot = null)
     {
-        if (SchemaUses?.Contains(new(grain, slot)) == false)
-            SchemaUses.Add(new(grain, slot));
+        if (Call?.SchemaUses.Contains(new(grain, slot)) == false)
+            Call.SchemaUses.Add(new(grain, slot));
     }
 
     public void Publish(GrainActivation publisher, object @event)
@@ -535,9 +518,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var publisher = Classes.Find(publisherName);
         if (publisher?.AllowsSubscriber(subscriber) == true)
             return null;
-        var reader = Clients.Readmit(subscription.Caller, ListedClients) is var (client, user)
-            ? user ?? Clients.Find(client)
-            : null;
+        var reader = Readmit(subscription.Caller) is var (client, user) ? user ?? Clients.Find(client) : null;
         return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
             ? null
             : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";

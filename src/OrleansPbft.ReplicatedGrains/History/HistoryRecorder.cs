@@ -50,7 +50,7 @@ internal sealed class HistoryRecorder(GrainActivation grain)
                 entry.Notes | (isDeleted ? HistoryNotes.Deleted : 0) | (_isErasing ? HistoryNotes.ErasedHistory : 0),
         };
         var written = transaction.State.BytesWritten;
-        var period = transaction.HistoryPeriods!().Of(grain.Class);
+        var period = transaction.Call!.Runner.Periods.Of(grain.Class);
         if (
             new HistoryStore(transaction.State, grain.Path).Append(
                 entry,

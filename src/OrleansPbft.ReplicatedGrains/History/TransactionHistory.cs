@@ -34,7 +34,7 @@ internal readonly struct TransactionHistory(GrainTransaction transaction)
         var notes = caller is not null && transaction.Caller is null ? HistoryNotes.CallerRevoked : HistoryNotes.None;
         return new(
             context.Timestamp.Microseconds,
-            transaction.Cluster,
+            transaction.Call!.Runner.Settings.Cluster,
             context.Sequence.Value,
             context.Position,
             method,
@@ -85,7 +85,7 @@ internal readonly struct TransactionHistory(GrainTransaction transaction)
             EndsWithGap =
                 header.Last == 0
                     ? transaction.State.Contains(path.ToString())
-                    : header.Period != transaction.HistoryPeriods!().Of(grain),
+                    : header.Period != transaction.Call!.Runner.Periods.Of(grain),
         };
     }
 }

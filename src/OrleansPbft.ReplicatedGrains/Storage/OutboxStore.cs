@@ -6,33 +6,17 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The current members of the cluster, to which grains can send outbox requests.</summary>
-/// <param name="Keys">
-/// The public keys that verify the members' votes and outbox answers. Empty in unit tests of grains, which do not check
-/// the signatures of answers.
-/// </param>
-internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
-{
-    public static MemberKeys None { get; } = new([], []);
-
-    /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
-    public ImmutableArray<ClientId> Clients { get; init; } = [];
-
-    /// <summary>The member name of a replica in a local cluster.</summary>
-    public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
-
-    /// <summary>The bytes that a member signs to authenticate its answer.</summary>
-    public static SigningInput InputOf(Guid request, MemberAnswer answer) =>
-        SigningInput.OutboxAnswer(request, ServiceJson.Encode(answer));
-
-    public bool HasSigned(Guid request, MemberAnswer answer, byte[] signature) =>
-        Names.IndexOf(answer.Member) is >= 0 and var i
-        && (Keys.IsEmpty || InputOf(request, answer).IsSignedBy(Keys[i], signature));
-}
-
 /// <summary>What a member reports about a request that a grain has put in the outbox.</summary>
 /// <param name="Text">The JSON of the answer for <see cref="OutboxStatus.Answered"/>; otherwise the reason.</param>
-internal sealed record MemberAnswer(string Member, OutboxStatus Status, string Text);
+internal sealed record MemberAnswer(string Member, OutboxStatus Status, string Text)
+{
+    /// <summary>The bytes that the member signs to authenticate its answer.</summary>
+    public SigningInput InputFor(Guid request) => SigningInput.OutboxAnswer(request, ServiceJson.Encode(this));
+
+    public bool IsSigned(MemberKeys members, Guid request, byte[] signature) =>
+        members.Names.IndexOf(Member) is >= 0 and var i
+        && (members.Keys.IsEmpty || InputFor(request).IsSignedBy(members.Keys[i], signature));
+}
 
 /// <summary>A <see cref="MemberAnswer"/> that the replicas have accepted.</summary>
 /// <param name="Error">The reason for the status; null if the member has answered with the value.</param>
@@ -189,7 +173,7 @@ internal sealed class OutboxStore(ServiceState state)
         if (Find(id) is not { } request || !request.Waiting.Contains(answer.Member))
             return false;
         GrainMeter.Charge(GrainPrices.StepsPerSignature);
-        if (!transaction.Members.HasSigned(id, answer, signature))
+        if (!answer.IsSigned(transaction.Members, id, signature))
             throw new OperationRejectedException($"The answer is not signed with the voting key of {answer.Member}.");
         var maxChars = answer.Status switch
         {

@@ -326,7 +326,7 @@ internal sealed class OutboxWorker(
     private async Task<bool> SubmitAsync(Guid id, MemberAnswer answer, EpochContext cluster, CancellationToken stop)
     {
         var replica = cluster.Hosted.Single(hosted => NameOf(cluster, hosted) == answer.Member);
-        var signature = MemberKeys.InputOf(id, answer).Sign(cluster.KeyOf(replica));
+        var signature = answer.InputFor(id).Sign(cluster.KeyOf(replica));
         var taken = await Client.AskAsync(GrainCall.Answer(id, answer, signature), isReadOnly: false, stop);
         return taken.Value.GetBoolean();
     }

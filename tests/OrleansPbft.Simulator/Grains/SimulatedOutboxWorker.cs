@@ -40,7 +40,7 @@ internal sealed class SimulatedOutboxWorker(EpochRun run, SimulatedSilo silo, Ep
         // ECDSA is randomized, and JSON escapes a plus sign. The size of a request must follow from the seed.
         while (true)
         {
-            var signature = MemberKeys.InputOf(answer.Id, sent).Sign(key);
+            var signature = sent.InputFor(answer.Id).Sign(key);
             if (!Convert.ToBase64String(signature).Contains('+'))
                 return GrainCall.Answer(answer.Id, sent, signature).Encode();
         }

@@ -101,7 +101,7 @@ internal sealed class FederationUnderTest
     public static GrainCall AnswerOf(Guid request, string member, string key)
     {
         var answer = new MemberAnswer(member, OutboxStatus.Answered, "5");
-        return GrainCall.Answer(request, answer, MemberKeys.InputOf(request, answer).Sign(Key(key)));
+        return GrainCall.Answer(request, answer, answer.InputFor(request).Sign(Key(key)));
     }
 
     public static ReadOnlyMemory<byte> AssertDone(OperationResult result)

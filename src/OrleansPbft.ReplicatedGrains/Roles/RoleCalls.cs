@@ -186,7 +186,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     {
         var bytesPerChange =
             BytesPerChange + (CopiesOfRole * domain.Roles.Sum(static role => role.Length + BytesAroundRole));
-        var limit = transaction.MaxStateBytes / 2 / _authority.Domains.Length / bytesPerChange;
+        var limit = transaction.Call!.Runner.Options.MaxStateBytes / 2 / _authority.Domains.Length / bytesPerChange;
         if (new HistoryStore(transaction.State, new(HistorySubject, domain.Name)).Header.Last >= limit)
             throw new OperationRejectedException(
                 $"The domain {domain.Name} has made the {limit} changes that fit its share of the quota, so it can only remove names. The members can raise MaxStateMiB."

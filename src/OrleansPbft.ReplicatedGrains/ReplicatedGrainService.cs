@@ -215,8 +215,5 @@ internal sealed class ReplicatedGrainService(
         grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);
 
     private GrainSettings GetSettings() =>
-        new(RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores)
-        {
-            Cluster = $"{Cluster}",
-        };
+        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
 }

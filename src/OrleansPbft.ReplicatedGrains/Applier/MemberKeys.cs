@@ -1,0 +1,21 @@
+using System.Collections.Immutable;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The current members of the cluster, to which grains can send outbox requests.</summary>
+/// <param name="Keys">
+/// The public keys that verify the members' votes and outbox answers. Empty in unit tests of grains, which do not check
+/// the signatures of answers.
+/// </param>
+internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
+{
+    public static MemberKeys None { get; } = new([], []);
+
+    /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
+    public ImmutableArray<ClientId> Clients { get; init; } = [];
+
+    /// <summary>The member name of a replica in a local cluster.</summary>
+    public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
+}

@@ -1,0 +1,254 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// A built-in call, which runs no grain method. Such calls read the data of grains, and manage the roles of clients.
+/// </summary>
+/// <param name="transaction">
+/// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
+/// </param>
+internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
+{
+    private readonly RoleCalls _roles = new(transaction);
+
+    /// <summary>False in a read that is not ordered, and in a signed call.</summary>
+    public bool MayWrite => transaction is { Kind: InvocationKind.Ordered, Relay: null };
+
+    /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
+    /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
+    public byte[] Run() =>
+        call.Call switch
+        {
+            nameof(GrainCall.ListKeys) => Write(
+                GrainRecord.ListKeys(
+                    transaction.State,
+                    RequireReadable(GrainData.Keys),
+                    Argument<string?>(1),
+                    Argument<int>(2)
+                )
+            ),
+            nameof(GrainCall.FindKeys) => Write(
+                IndexesOf().Find(Required<string>(1), Required<RangeQuery>(2), Argument<string?>(3), Argument<int>(4))
+            ),
+            nameof(GrainCall.ListIndexes) => Write(IndexesOf().List()),
+            nameof(GrainCall.ListUnindexedKeys) => Write(
+                IndexesOf().ListUnindexed(Required<string>(1), Argument<string?>(2), Argument<int>(3))
+            ),
+            nameof(GrainCall.Exists) => Write(
+                transaction.State.Contains(PathIn(RequireReadable(GrainData.Keys, hasKey: true)).ToString())
+            ),
+            nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
+            nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
+            nameof(GrainCall.ReadEvents) => Write(ReadEvents()),
+            nameof(GrainCall.WaitForEvents) => WaitForEvents(),
+            nameof(GrainCall.LatestEvent) => Write(GetLatestEvent()),
+            nameof(GrainCall.ReadHistory) => HistoryJson.Encode(ReadHistory()),
+            nameof(GrainCall.ReadChanges) => AskFeed(feed => feed.ReadChanges(Argument<EventPosition?>(2))),
+            nameof(GrainCall.ScanValues) => AskFeed(feed => feed.Scan(Required<string>(2))),
+            nameof(GrainCall.ReadValue) => ReadValue(),
+            nameof(GrainCall.IsWaiting) => Write(
+                new OutboxStore(transaction.State).Find(Argument<Guid>(0))?.Waiting.Contains(Required<string>(1))
+                    == true
+            ),
+            nameof(GrainCall.Answer) when MayWrite => Write(
+                new OutboxStore(transaction.State).Answer(
+                    transaction,
+                    Argument<Guid>(0),
+                    Required<MemberAnswer>(1),
+                    Required<byte[]>(2)
+                )
+            ),
+            nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
+            nameof(GrainCall.CheckSigner) => Write(_roles.CheckSigner(Required<string>(0))),
+            nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(0))),
+            nameof(GrainCall.SetRoles) when MayWrite => Write(
+                _roles.SetRoles(
+                    Required<string>(0),
+                    Required<string>(1),
+                    Required<string[]>(2),
+                    isRelayed: call.Args.Length > 3 && Argument<bool>(3)
+                )
+            ),
+            nameof(GrainCall.AllowUsers) when MayWrite => Write(
+                _roles.AllowUsers(Required<string>(0), Argument<UserGrant?>(1))
+            ),
+            nameof(GrainCall.RemoveRoles) when MayWrite => Write(_roles.RemoveRoles(Required<string>(0))),
+            _ => throw new OperationRejectedException(
+                MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
+            ),
+        };
+
+    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
+
+    private T? Argument<T>(int index)
+    {
+        try
+        {
+            return index < call.Args.Length && call.Args[index].Name is null
+                ? ServiceJson.Decode<T>(call.Args[index].Json.Span)
+                : throw Malformed(index);
+        }
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException)
+        {
+            throw Malformed(index); // the original message may differ between .NET versions
+        }
+    }
+
+    private T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
+
+    private OperationRejectedException Malformed(int index) =>
+        new($"Argument {index + 1} of {call.Call} is missing or malformed.");
+
+    private GrainPath PathIn(GrainClass grain) => new(grain.Name, grain.Interface.Normalize(Required<string>(1)));
+
+    private IndexQuery IndexesOf() =>
+        new(transaction, transaction.Classes.Get(Required<string>(0)), transaction.Caller);
+
+    private GrainClass RequireReadable(GrainData data, bool hasKey = false)
+    {
+        var grain = transaction.Classes.Get(Required<string>(0));
+        return RequireReadable(grain, data, hasKey ? PathIn(grain).Key : null);
+    }
+
+    private GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
+        transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
+            ? grain
+            : throw new UnauthorizedAccessException(
+                grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
+            );
+
+    private byte[] AskFeed<T>(Func<FeedQuery, T> read)
+        where T : class => Write(OpenFeed().Answer(Argument<EventPosition?>(1), read));
+
+    private byte[] ReadValue()
+    {
+        var (key, offset) = (Required<string>(2), Argument<int>(3));
+        return Argument<string?>(4) is { } digest
+            ? Write(OpenFeed().ReadFurtherPart(key, offset, digest))
+            : AskFeed(feed => feed.ReadPart(key, offset));
+    }
+
+    private EntryPageDocument ReadEntries()
+    {
+        var grain = RequireReadable(GrainData.State, hasKey: true);
+        var query = Required<EntryQuery>(2);
+        if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
+            RequireReadable(GrainData.Events, hasKey: true);
+        return new CollectionReader(transaction, grain, PathIn(grain), query).Read();
+    }
+
+    private FeedQuery OpenFeed()
+    {
+        // Without duplicates, the program limits the number of sources.
+        var sources = Required<string[]>(0)
+            .Distinct()
+            .Select(source => RequireSource(GrainPath.Parse(source ?? "") ?? throw Malformed(0)));
+        return new(transaction, [.. sources]);
+    }
+
+    private FeedSource RequireSource(GrainPath source)
+    {
+        var (name, member) = source;
+        var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
+        var found = Array.Find(grain.Facets, facet => facet.Member == member);
+        var hasFields = grain.Fields.Members.Members is not [];
+        if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))
+            return new(grain, found);
+        var existing = grain
+            .Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'")
+            .Concat(hasFields ? ["its own fields, for MapFields"] : []);
+        throw new OperationRejectedException(
+            $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", existing)}."
+        );
+    }
+
+    /// <summary>
+    /// Resolves the name of an event log, checks the caller's access, and returns the key by which to filter the
+    /// events.
+    /// </summary>
+    /// <param name="isForPosition">True if the caller learns only the log's position, and none of its events.</param>
+    private (EventLog Log, string? Key) LogOf(string name, string? key, bool isForPosition)
+    {
+        if (name == EventLog.Observers)
+            key = transaction.User is null
+                ? $"{transaction.Caller}"
+                : throw new UnauthorizedAccessException(
+                    "A user may not read the calls of the server's observers. Create the observer directly with the client that ForUser returns."
+                );
+        else if (name.StartsWith(EventLog.Streams, StringComparison.Ordinal))
+            name = StreamPath.Parse($"{name[EventLog.Streams.Length..]}/{key ?? "*"}").Log;
+        else if (name == EventLog.Changes && isForPosition)
+            key = null;
+        else
+        {
+            var grain = transaction.Classes.Get(name);
+            key = key is null ? null : grain.Interface.Normalize(key);
+            name = RequireReadable(grain, GrainData.Events, key).Name;
+        }
+
+        return (new(transaction.State, name), key);
+    }
+
+    private GrainHistoryPage ReadHistory()
+    {
+        if (Required<string>(0) == RoleCalls.HistorySubject)
+            return _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2));
+        var grain = RequireReadable(GrainData.History, hasKey: true);
+        return transaction.History.Read(grain, PathIn(grain), Required<HistoryQuery>(2));
+    }
+
+    private EventPosition GetLatestEvent()
+    {
+        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: true);
+        return log.LatestOf(key);
+    }
+
+    private EventPage ReadEvents()
+    {
+        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: false);
+        var page = log.Read(key, Argument<EventPosition?>(2), transaction.Call!.Runner.Options.MaxResultDataBytes);
+        // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
+        var readable = page
+            .Events.TakeWhile(published =>
+                published.Publisher is null
+                || transaction.Caller is null
+                || transaction
+                    .Classes.Find(published.Publisher)
+                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
+            )
+            .ToArray();
+        if (readable.Length == page.Events.Count)
+            return page;
+        if (readable is [.., var last])
+            return new(readable, last.Position, HasMore: true, IsExpired: false);
+        var token = StreamPath.TokenOf(page.Events[0].Position);
+        throw new UnauthorizedAccessException(
+            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
+        );
+    }
+
+    private byte[] WaitForEvents()
+    {
+        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: true);
+        if (log.IsAtEnd(key, Argument<EventPosition>(2)))
+            transaction.Call!.Awaited = log.TopicsOf(key);
+        return Write<object?>(null);
+    }
+
+    /// <summary>
+    /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
+    /// count of each collection. Returns a JSON null if the grain has neither a record nor waiting work.
+    /// </summary>
+    private byte[] GetState(GrainClass grain)
+    {
+        var path = PathIn(grain);
+        var stored = transaction.State.FindBytes(path.ToString());
+        var work = new Reminders(transaction.State).FindWorkOf(path);
+        return stored is null && work is null
+            ? Write<object?>(null)
+            : new StateView(transaction, call.Call).ToJson(grain, path, stored, work);
+    }
+}

@@ -1,0 +1,104 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>What calls see of the cluster beside the table of the grains.</summary>
+/// <param name="Cluster">The cluster's id, in the form in which it is stored and signed.</param>
+/// <param name="RoleAuthority">The clients that may give names and roles.</param>
+/// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
+/// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
+/// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>
+internal sealed record GrainSettings(
+    string Cluster,
+    RoleAuthorityList RoleAuthority,
+    IClientList? ListedClients,
+    MemberKeys Members,
+    bool MayHaveHidden,
+    int Restores
+);
+
+/// <summary>One call of a <see cref="GrainRunner"/>, from its beginning to its outcome.</summary>
+/// <param name="bytes">The size of the encoded call.</param>
+internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, ICallMonitor? monitor, int bytes)
+{
+    private long _costAtStart = runner.State.Cost;
+
+    public GrainRunner Runner => runner;
+
+    public ServiceState State => runner.State;
+
+    public GrainClasses Classes => runner.Classes;
+
+    public Savepoint Start { get; } = runner.State.Save();
+
+    /// <summary>Null for a read that is not ordered.</summary>
+    public GrainOperation? Ordered { get; private set; } = ordered;
+
+    /// <summary>Is told of a transaction's outermost call before any code of the application runs.</summary>
+    public ICallMonitor? Monitor => monitor;
+
+    /// <summary>The classes that the call has loaded, and the messages that it has stored.</summary>
+    public List<SchemaUse> SchemaUses { get; } = [];
+
+    /// <summary>False if the call has nothing for the <see cref="ChangeFeed"/>. Only a loaded grain changes its rows.</summary>
+    public bool UsesFedClass => SchemaUses.Exists(static use => use.Grain.IsFed);
+
+    /// <summary>True for work that an earlier call has queued, and whose sender cannot react to a failure.</summary>
+    public bool WasAccepted { get; set; }
+
+    /// <summary>
+    /// Set if a read waits for new events. The replica then holds the reply back until one of these
+    /// <see cref="GrainOperation.Topics"/> gets an event. Null if the reply can be sent at once.
+    /// </summary>
+    public string[]? Awaited { get; set; }
+
+    public long Steps { get; set; } = GrainPrices.StepsPerOperation + (GrainPrices.StepsPerOperationByte * bytes);
+
+    /// <summary>The steps with the accesses to rows. These never fail the call, and only delay later calls.</summary>
+    public long Work => Steps + ((State.Cost - _costAtStart) / GrainPrices.RowBytesPerStep);
+
+    /// <summary>Leaves the accesses since an earlier <see cref="ServiceState.Cost"/> out of <see cref="Work"/>.</summary>
+    public void WaiveCostSince(long cost) => _costAtStart += State.Cost - cost;
+
+    /// <summary>Forgets the topics, positions and uses of a failed transaction, whose writes were rolled back.</summary>
+    public void Reset(OperationEffects effects)
+    {
+        Ordered = new(Ordered!.Context) { Effects = effects };
+        SchemaUses.Clear();
+    }
+
+    /// <summary>Runs code with the full limits of one call.</summary>
+    /// <exception cref="OperationRejectedException">
+    /// The transaction failed. The message ends with the serialized details of the exception.
+    /// </exception>
+    public T InTransaction<T>(ClientId? caller, Func<GrainTransaction, T> run)
+    {
+        runner.DecodedStates.BeginTransaction();
+        var budget = new CallBudget();
+        using var scope = ExecutionScope.Enter();
+        using var transaction = new GrainTransaction(Classes, State, Ordered, caller, budget, runner.Settings.Members)
+        {
+            Call = this,
+            DecodedStates = runner.DecodedStates,
+        };
+        try
+        {
+            var result = run(transaction);
+            if (Ordered is not null && UsesFedClass)
+                new ChangeFeed(State, Classes).Charge(Start);
+            scope.ThrowIfEscaped();
+            return result;
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            if (budget.Failure is not null)
+                GrainMeter.Use(new()); // the budget is used up, but writing the exception takes steps
+            throw GrainFailure.ToRejection(failure, suffix: budget.Advice);
+        }
+        finally
+        {
+            Steps += budget.Steps;
+        }
+    }
+}

@@ -1,0 +1,241 @@
+using System.Text.Json.Serialization;
+using Orleans.Streams;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A grain call that is stored to run later, as a transaction of its own.</summary>
+/// <param name="Grain">The name of the grain's interface.</param>
+/// <param name="Name">The name of the reminder, or of the method.</param>
+/// <param name="Due">When it is due, in microseconds of agreed time.</param>
+[JsonDerivedType(typeof(Reminder), "reminder")]
+[JsonDerivedType(typeof(OneWayCall), "call")]
+[JsonDerivedType(typeof(StreamItem), "item")]
+[JsonDerivedType(typeof(OutboxCallback), "callback")]
+[JsonDerivedType(typeof(IndexFill), IndexFill.Kind)]
+internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
+{
+    [JsonIgnore]
+    public GrainPath Path => new(Grain, Key);
+
+    /// <summary>The method that runs. The name of a reminder or a stream is data, and selects no method.</summary>
+    [JsonIgnore]
+    public string Method =>
+        this switch
+        {
+            Reminder => nameof(IRemindable.ReceiveReminder),
+            StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
+            _ => Name,
+        };
+
+    /// <inheritdoc cref="GrainTransaction.Origin"/>
+    public string? Origin { get; init; }
+
+    /// <summary>How often in a row the replicas did not agree on this work, or their version could not run it.</summary>
+    public int Postponements { get; init; }
+
+    /// <summary>When the work was first due, if it has been retried or postponed since; otherwise null.</summary>
+    public long? WaitingSince { get; init; }
+
+    /// <summary>Returns the work to schedule after the replicas did not agree on its outcome.</summary>
+    /// <remarks>
+    /// The work is never dropped, because it may be innocent: a faulty replica and a correct one that could not finish
+    /// the work are enough to fail it.
+    /// </remarks>
+    public ScheduledWork Postponed(Instant now) =>
+        this with
+        {
+            Due = RetryAt(now, Postponements),
+            WaitingSince = WaitingSince ?? Due,
+            Postponements = Postponements + 1,
+        };
+
+    /// <summary>Names the kind of work, for error messages.</summary>
+    public abstract string Describe();
+
+    /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
+    public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
+
+    /// <summary>When to try again, with exponential backoff from 1 s to 1 h.</summary>
+    protected static long RetryAt(Instant now, int failures) =>
+        now.Plus(TimeSpan.FromSeconds(Math.Min(1L << Math.Min(failures, 30), 3600))).Microseconds;
+}
+
+/// <summary>A grain's reminder.</summary>
+/// <param name="First">When the first tick was due, in microseconds of agreed time.</param>
+/// <param name="Period">The microseconds between ticks; 0 for a single tick.</param>
+/// <param name="Failures">How often the reminder has failed since it last succeeded.</param>
+internal sealed record Reminder(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    long First,
+    long Period,
+    int Failures = 0
+) : ScheduledWork(Grain, Key, Name, Due)
+{
+    private const int MaxNameChars = 200;
+
+    public static readonly TimeSpan MaxTime = TimeSpan.FromDays(3650);
+
+    private static readonly TimeSpan MinPeriod = TimeSpan.FromSeconds(1);
+
+    /// <summary>False for values that <see cref="Create"/> cannot have made.</summary>
+    [JsonIgnore]
+    public bool IsValid =>
+        Name.Length is > 0 and <= MaxNameChars
+        && Failures >= 0
+        && Postponements >= 0
+        && (Origin is null || WorkOrigin.Parse(Origin) is not null)
+        && First >= 0
+        && Due >= First
+        && (WaitingSince is null || (WaitingSince >= First && WaitingSince <= Due))
+        && Due < (DateTimeOffset.MaxValue - DateTimeOffset.UnixEpoch).TotalMicroseconds / 2
+        && (Period == 0 || (Period >= MinPeriod.TotalMicroseconds && Period <= MaxTime.TotalMicroseconds));
+
+    /// <exception cref="OperationRejectedException">An argument is out of range.</exception>
+    public static Reminder Create(GrainPath grain, string name, Instant now, TimeSpan dueTime, TimeSpan period)
+    {
+        var isOnce = period == Timeout.InfiniteTimeSpan;
+        if (name.Length is 0 or > MaxNameChars)
+            throw new OperationRejectedException(
+                $"A reminder has a name of 1 to {MaxNameChars} characters, not {name.Length}."
+            );
+        if (dueTime < TimeSpan.Zero || dueTime > MaxTime)
+            throw new OperationRejectedException($"A reminder is due within ten years, not in {dueTime}.");
+        if (!isOnce && (period < MinPeriod || period > MaxTime))
+            throw new OperationRejectedException(
+                $"A reminder has a period from a second to ten years, or Timeout.InfiniteTimeSpan, not {period}."
+            );
+        var due = now.Plus(dueTime).Microseconds;
+        return new(grain.Name, grain.Key, name, due, due, isOnce ? 0 : period.Ticks / TimeSpan.TicksPerMicrosecond);
+    }
+
+    /// <summary>The next tick; null if there is no period. Missed ticks are skipped.</summary>
+    public Reminder? AfterSuccess(Instant now) =>
+        Period == 0
+            ? null
+            : this with
+            {
+                Due = First + ((((now.Microseconds - First) / Period) + 1) * Period),
+                Failures = 0,
+                Postponements = 0,
+                WaitingSince = null,
+            };
+
+    public override string Describe() => "reminder";
+
+    public override ScheduledWork AfterFailure(Instant now, string error) =>
+        this with
+        {
+            Due = RetryAt(now, Failures),
+            WaitingSince = WaitingSince ?? Due,
+            Failures = Failures + 1,
+        };
+
+    public TickStatus StatusAt(Instant now) =>
+        new(
+            new Instant(First).ToDateTimeOffset().UtcDateTime,
+            Period == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromMicroseconds(Period),
+            now.ToDateTimeOffset().UtcDateTime
+        );
+}
+
+/// <summary>Work that runs once.</summary>
+/// <param name="Position">Orders the work items that are due at the same time.</param>
+/// <param name="Sender">
+/// The path of the grain that has caused the work; null for an <see cref="OutboxCallback"/>.
+/// </param>
+internal abstract record QueuedWork(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    string? Sender
+) : ScheduledWork(Grain, Key, Name, Due);
+
+/// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
+/// <param name="Caller">
+/// The client whose call made the sending grain send this call; null if there was none. The one-way call runs with that
+/// client's rights. Other scheduled work gets no client's rights, because only here does the sender choose both the
+/// receiver and the method that will use the rights.
+/// </param>
+internal sealed record OneWayCall(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    string Sender,
+    StoredCaller? Caller,
+    Payload[] Args
+) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
+{
+    public override string Describe() => "one-way call";
+}
+
+/// <summary>An item of a stream, on its way to one subscriber.</summary>
+/// <param name="Name">The <see cref="StreamPath"/>.</param>
+/// <param name="Published">The item's position in its stream.</param>
+/// <param name="Type">The name of the stream's type argument.</param>
+/// <param name="Error">
+/// Null for the first delivery. If that delivery fails, the item is scheduled again with the error, for the
+/// subscriber's error handler.
+/// </param>
+internal sealed record StreamItem(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    string Sender,
+    EventPosition Published,
+    string Type,
+    Payload Item,
+    string? Error = null
+) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
+{
+    /// <summary>
+    /// If not null, this delivery also stands for the deliveries to the later explicit subscribers that the stream had
+    /// at this revision of the state. Each is scheduled when its predecessor leaves the queue, at the next position. So
+    /// the publisher writes the item once, however many grains subscribe.
+    /// </summary>
+    public long? SubscribersAsOf { get; init; }
+
+    public override string Describe() => "delivery of a stream";
+
+    public override ScheduledWork? AfterFailure(Instant now, string error) =>
+        Error is null ? this with { Error = error } : null;
+}
+
+/// <summary>
+/// The result of a request of the <see cref="GrainOutbox"/>, on its way back to the grain. The callback is retried
+/// until it succeeds.
+/// </summary>
+/// <param name="Name">The name of the grain's method.</param>
+/// <param name="Answers">
+/// The equal answers that decided the request; empty if it expired or the members disagreed.
+/// </param>
+internal sealed record OutboxCallback(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    Guid Id,
+    OutboxStatus Status,
+    StoredAnswer[] Answers,
+    int Failures = 0
+) : QueuedWork(Grain, Key, Name, Due, Position, null)
+{
+    public override string Describe() => "callback of the outbox";
+
+    public override ScheduledWork AfterFailure(Instant now, string error) =>
+        this with
+        {
+            Due = RetryAt(now, Failures),
+            WaitingSince = WaitingSince ?? Due,
+            Failures = Failures + 1,
+        };
+}
