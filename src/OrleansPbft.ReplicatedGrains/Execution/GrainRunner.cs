@@ -162,7 +162,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         // An outbox answer is exempt from the quota, because its request was accepted earlier.
         if (request is not { Grain: "", Call: nameof(GrainCall.Answer) } && !ordered.IsExemptFromQuota)
-            RequireQuota(ordered, size, call.Start);
+            GrainQuota.Require(call, size, call.Start);
         return CompleteCall(call, request, result);
     }
 
@@ -202,10 +202,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             });
             outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
             // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
-            var isExempt = ordered.Context.IsStateFull && HistoryLimits.IsDeletion(State.ChangesSince(call.Start));
+            var isExempt = ordered.Context.IsStateFull && GrainQuota.IsDeletion(State.ChangesSince(call.Start));
             guard.Spend(outcome);
             if (!isExempt)
-                RequireQuota(ordered, size, call.Start);
+                GrainQuota.Require(call, size, call.Start);
             return CompleteCall(call, request, outcome);
         }
         // A full state has no room for the id of a failed call. That call stays open until it expires.
@@ -264,7 +264,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             else
                 call.InTransaction(caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
-                RequireQuota(ordered, size, start);
+                GrainQuota.Require(call, size, start);
             return Complete(call, True, (work.Path, work.Name));
         }
         catch (OperationRejectedException failure)
@@ -403,7 +403,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 : Encode(call, result);
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
-            && (call.WasAccepted || HistoryLimits.IsDeletion(tried.Changes))
+            && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
         )
         {
             HistoryLimits.Abridge(
@@ -422,12 +422,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             );
         _hasFollowedClasses = true;
         return tried;
-    }
-
-    private void RequireQuota(GrainOperation ordered, long sizeAtStart, Savepoint start)
-    {
-        if (ordered.Context.IsStateFull && !HistoryLimits.IsDeletion(State.ChangesSince(start)))
-            StateQuota.Require(ordered.Context, sizeAtStart, State.Size);
     }
 
     private void RecordSchemas(RunningCall call, GrainOperation? ordered)

@@ -1,4 +1,3 @@
-using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -11,31 +10,6 @@ internal static class HistoryLimits
     private const int NoteBytes = 16;
 
     private const int SmallDetailBytes = 256;
-
-    /// <summary>True if a call frees space, apart from its entries.</summary>
-    /// <remarks>A call that only keeps the size does not count, because repeating it would grow a full state without end.</remarks>
-    public static bool IsDeletion(RowChange[] changes)
-    {
-        var growth = 0L;
-        var erases = ServiceState.DeletedPrefixesIn(changes).Any();
-        foreach (
-            var (before, after) in changes.Where(static change =>
-                change.After.KeySpan is not [OrderedStore.HiddenMark, ..]
-            )
-        )
-        {
-            var key = Encoding.UTF8.GetString(after.KeySpan);
-            erases |= key.StartsWith(HistorySweeper.Erasures, StringComparison.Ordinal);
-            if (
-                !key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal)
-                && !key.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal)
-                && !key.StartsWith(HistorySweeper.Prefix, StringComparison.Ordinal)
-            )
-                growth += after.Size - before.Size;
-        }
-
-        return growth < 0 || (growth == 0 && erases);
-    }
 
     /// <summary>Removes details from a call's entries, but no more than is needed to save so many bytes.</summary>
     /// <remarks>

@@ -10,10 +10,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
 {
-    /// <summary>Begins the keys of the catalog and of all indexes.</summary>
-    public const string Prefix = "~index";
-
-    private const string Key = Prefix + "es";
+    public const string Key = "~indexes";
+    public const string Prefix = "~index/";
 
     private readonly OrderedDictionary<string, GrainIndex> _declared = new(
         declared.Select(static index => KeyValuePair.Create(index.Definition, index))
@@ -72,7 +70,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <returns>A prefix that no earlier index has had, because the rows of such an index may still be hidden.</returns>
     private static string Begin(ServiceState state, GrainIndex index, GrainOperation operation)
     {
-        var prefix = string.Create(CultureInfo.InvariantCulture, $"{Prefix}/{state.Revision + 1}/");
+        var prefix = string.Create(CultureInfo.InvariantCulture, $"{Prefix}{state.Revision + 1}/");
         new IndexStore(state, index, prefix).Save(IndexStore.InitialStatus(state, index));
         if (state.Keys($"{index.Grain.Name}/", isDescending: true).FirstOrDefault() is { } last)
         {

@@ -22,7 +22,7 @@ internal sealed record StoredCaller(string Client, GrainUser? User, string? Rela
 /// </remarks>
 internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList authority)
 {
-    public const string ById = "~client/";
+    public const string ById = ReportedRows.Clients;
 
     /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
     public const string Former = "~former/";
@@ -33,6 +33,13 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     private const int MaxRoles = 32;
     private const int MaxUserChars = 320;
     private const int PageBytes = 8 << 10; // of stored rows, so that a page stays within the size limit of a reply
+
+    public static RowKind[] Rows =>
+        [
+            new(ById, OnImport.Convert, Recovery: OnRecovery.Report),
+            new(Former, OnImport.Convert),
+            new(ByName, OnImport.Rebuild),
+        ];
 
     public static bool Contains(ServiceState state, ClientId client) => state.Contains($"{ById}{client}");
 

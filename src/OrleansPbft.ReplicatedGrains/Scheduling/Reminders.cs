@@ -13,15 +13,16 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class Reminders(ServiceState state)
 {
-    public const string ByTime = "~due/";
+    public const string ByTime = ReportedRows.Scheduled;
 
-    public const string PollKey = "~poll";
+    private const string PollKey = "~poll";
+    private const string ByName = "~reminder/";
 
     /// <summary>
     /// The prefix of an index of the listed work, by the time when it was first due. The work that is not listed waits
     /// in a channel, behind older work.
     /// </summary>
-    public const string ByAge = "~age/";
+    private const string ByAge = "~age/";
 
     private const string Channels = ByTime + "channel/";
 
@@ -30,6 +31,15 @@ internal sealed class Reminders(ServiceState state)
     /// after ordering.
     /// </summary>
     private const int MaxNewBytes = ServiceState.MaxBytes - 1024;
+
+    public static RowKind[] Rows =>
+        [
+            new(ByTime, OnImport.Convert, Recovery: OnRecovery.Report),
+            new(ByName, OnImport.Rebuild),
+            new(ByAge, OnImport.Rebuild),
+            new(PollKey, OnImport.Rebuild),
+            new(FairQueue.Prefix, OnImport.Rebuild),
+        ];
 
     public FairQueue Lanes { get; } = new(state);
 
@@ -197,7 +207,7 @@ internal sealed class Reminders(ServiceState state)
         }
     }
 
-    private static string IdOf(GrainPath grain, string name) => $"~reminder/{grain.Prefix}{name}";
+    private static string IdOf(GrainPath grain, string name) => $"{ByName}{grain.Prefix}{name}";
 
     private static string IdOf(ScheduledWork work) =>
         FairQueue.IdOf(

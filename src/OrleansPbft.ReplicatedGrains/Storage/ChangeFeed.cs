@@ -14,7 +14,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
-    private const string ClassesKey = "~feed";
+    public const string ClassesKey = "~feed";
 
     private readonly EventLog _log = new(state, EventLog.Changes);
 

@@ -61,7 +61,9 @@ internal sealed record OutboxRequest(
 /// </summary>
 internal sealed class OutboxStore(ServiceState state)
 {
-    public const string ById = "~outbox/";
+    public const string ById = ReportedRows.Outbox;
+    public const string ByMember = "~outbox-for/";
+    public const string Counts = "~outbox-count/";
     public const int MaxValueBytes = 16 << 10;
 
     /// <summary>
@@ -72,9 +74,6 @@ internal sealed class OutboxStore(ServiceState state)
 
     /// <summary>JSON takes up to six characters for a stored byte, as in <c>\u003C</c>.</summary>
     private const int MaxJsonChars = 6 * MaxValueBytes;
-
-    private const string ByMember = "~outbox-for/";
-    private const string Counts = "~outbox-count/";
 
     public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static entry => entry.Value);
 

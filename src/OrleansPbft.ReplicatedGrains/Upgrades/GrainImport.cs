@@ -19,28 +19,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 {
     private const int JoinedPerSave = 8;
 
-    private static readonly string[] Derived =
-    [
-        "~client-name/",
-        "~reminder/",
-        Subscriptions.ByStream,
-        "~outbox-for/",
-        "~outbox-count/",
-        "~event-dropped/", // only in exports of 1.0.0-rc.2
-        EventLog.IndexPrefix,
-        EventLog.HeaderPrefix,
-        EventLog.MarkerPrefix,
-        HistorySweeper.Prefix,
-        IdempotencyStore.Rooms,
-        CallIdSweeper.Prefix,
-        "~old/", // the expiry of call ids, up to 1.0.0-rc.2
-        "~feed",
-        IndexCatalog.Prefix,
-        Reminders.PollKey,
-        Reminders.ByAge,
-        FairQueue.Prefix,
-    ];
-    private static readonly string[] Transient = ["~event/", IdempotencyStore.Prefix];
+    private static readonly string[] OfRc2 = ["~event-dropped/", "~old/"];
 
     private readonly ServiceState _state = new(store);
     private readonly List<byte[]> _hidden = [];
@@ -75,31 +54,27 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var entry = line.Entry;
         var text = Encoding.UTF8.GetString(entry.KeySpan);
         _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
+        var kind = GrainFeatures.KindOf(text);
         if (text.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal))
             _logs.Add(text[EventLog.HeaderPrefix.Length..]);
         if (IsDerived(text))
-            return; // derived data is rebuilt from the other lines
+            return;
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
-        else if (text.StartsWith(SchemaStore.Prefix, StringComparison.Ordinal))
+        else if (kind?.Import == OnImport.Merge)
             new SchemaStore(_state, classes).Import(text, entry.Value);
         else if (store.Find(entry.KeySpan) is not null)
             throw new InvalidDataException($"An earlier line has the same key, {text}.");
-        else if (text == HistoryPeriods.Key || text.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal))
-            _state.PutBytes(KeyOf(entry), entry.Value.Span);
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
             store.Put(entry.KeySpan, entry.Value.Span);
-        else if (
-            KeyOf(entry) is var key
-            && (!key.StartsWith('~') || key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
-        )
+        else if (!text.StartsWith('~') || kind?.Import == OnImport.Copy)
         {
-            _state.PutBytes(key, entry.Value.Span);
+            _state.PutBytes(KeyOf(entry), entry.Value.Span);
             if (line.IsFragment)
-                _fragmented.Add(key);
+                _fragmented.Add(text);
         }
         else
-            WriteReserved(key, line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
+            WriteReserved(kind, KeyOf(entry), line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
     }
 
     /// <summary>
@@ -176,7 +151,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     public void EndChecking() => new SchemaStore(_state, classes).RecordImported(Missing);
 
     private static bool IsDerived(string key) =>
-        Derived.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
+        GrainFeatures.KindOf(key)?.Import == OnImport.Rebuild
+        || OfRc2.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
 
     private static string KeyOf(Row entry) =>
         Utf8.IsValid(entry.KeySpan)
@@ -201,9 +177,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     }
 
     /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
-    private void WriteReserved(string key, ReadOnlySpan<byte> json)
+    private void WriteReserved(RowKind? kind, string key, ReadOnlySpan<byte> json)
     {
-        bool Begins(string prefix) => key.StartsWith(prefix, StringComparison.Ordinal);
+        bool Begins(string prefix) => kind?.Prefix == prefix;
         if (json.SequenceEqual("null"u8))
             throw new InvalidDataException("Its json is null.");
         if (Begins(Reminders.ByTime) && IsOfKind(json, IndexFill.Kind))
@@ -229,13 +205,13 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                     ? reminder
                     : throw new InvalidDataException("The reminder's name or times are out of range.")
             );
-        else if (Begins(Reminders.ByTime) || Begins(OutboxStore.ById))
+        else if (Begins(Reminders.ByTime) || kind?.Import == OnImport.Refuse)
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
         else if (Begins(EventSegments.Prefix) && json is [(byte)'[', ..])
             LeftOut += JsonElement.Parse(json).GetArrayLength();
-        else if (Transient.Any(Begins))
+        else if (kind?.Import == OnImport.LeaveOut)
             LeftOut++;
         else
             throw new InvalidDataException("No grain's key begins with a tilde.");

@@ -17,8 +17,8 @@ internal static class OutgoingWork
 {
     public const string FileName = "outgoing.jsonl";
 
-    private const string Requests = "~outbox/";
-    private const string Scheduled = "~due/";
+    private const string Requests = ReportedRows.Outbox;
+    private const string Scheduled = ReportedRows.Scheduled;
     private const string Heading = "May have left the cluster:";
     private const int MaxReported = 5;
 

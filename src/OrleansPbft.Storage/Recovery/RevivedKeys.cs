@@ -14,7 +14,7 @@ internal static class RevivedKeys
 {
     public const string FileName = "revived.jsonl";
 
-    private const string Named = "~client/";
+    private const string Named = ReportedRows.Clients;
 
     /// <summary>Finds the ids of the keys whose names or roles change in batches that the recovery leaves out.</summary>
     /// <returns>Null if <paramref name="leftOut"/> is null.</returns>

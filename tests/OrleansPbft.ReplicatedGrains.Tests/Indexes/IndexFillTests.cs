@@ -97,7 +97,7 @@ public sealed class IndexFillTests
         without.RunReminders();
 
         Assert.Equal("1", await again.FindAsync(Ann));
-        Assert.DoesNotContain(IndexCatalog.Prefix, without.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain("~index", without.Export(), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -25,11 +25,10 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
 
     private static readonly string[] RowsOfWork =
     [
-        Reminders.ByTime,
-        Reminders.ByAge,
-        FairQueue.Prefix,
-        "~reminder/",
-        "~outbox",
+        .. Reminders
+            .Rows.Concat(new OutboxFeature().Rows)
+            .Select(static kind => kind.Prefix)
+            .Where(static prefix => prefix.EndsWith('/')),
     ];
 
     /// <summary>When a call is abandoned. This is more than twice the time-outs of a view.</summary>
@@ -209,8 +208,18 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
 
         // A replica that has skipped batches has a state from its disk, a peer or the last epoch.
         if (executed != _compared.Next || _run.Random.Chance(100))
+        {
             _grains.Queries.Compare(_service.Inspect, executed, _silo.Version, isAll: false);
+            RequireKindsOfRows();
+        }
+
         _compared = executed;
+    }
+
+    private void RequireKindsOfRows()
+    {
+        var unknown = _service.Values.Keys("~").FirstOrDefault(static key => GrainFeatures.KindOf($"~{key}") is null);
+        _run.Checker.Require(unknown is null, $"Register: no feature declares the kind of the row ~{unknown}.");
     }
 
     private List<GrainEventDocument> ReadEvents(EventPosition? after)

@@ -1,0 +1,33 @@
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Applies the <see cref="StateQuota"/> to grain calls.</summary>
+internal static class GrainQuota
+{
+    /// <exception cref="OperationRejectedException">The state is full, and has grown since the savepoint.</exception>
+    public static void Require(RunningCall call, long sizeAtStart, Savepoint start)
+    {
+        if (call.Ordered!.Context.IsStateFull && !IsDeletion(call.State.ChangesSince(start)))
+            StateQuota.Require(call.Ordered.Context, sizeAtStart, call.State.Size);
+    }
+
+    /// <summary>True if a call frees space, apart from the rows that record it.</summary>
+    /// <remarks>A call that only keeps the size does not count, because repeating it would grow a full state without end.</remarks>
+    public static bool IsDeletion(RowChange[] changes)
+    {
+        var growth = 0L;
+        var erases = ServiceState.DeletedPrefixesIn(changes).Any();
+        foreach (var (before, after) in changes)
+        {
+            var rule = GrainFeatures.KindOf(Encoding.UTF8.GetString(after.KeySpan))?.Quota ?? InQuota.Counted;
+            erases |= rule == InQuota.Deletion;
+            if (rule == InQuota.Counted && after.KeySpan is not [OrderedStore.HiddenMark, ..])
+                growth += after.Size - before.Size;
+        }
+
+        return growth < 0 || (growth == 0 && erases);
+    }
+}

@@ -1,0 +1,31 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The register of the features and of all kinds of rows. The runtime reaches the features only through it.</summary>
+internal static class GrainFeatures
+{
+    public static RowKind[] Rows { get; } =
+    [
+        new(CollectionHeader.Entries, OnImport.Copy),
+        .. ClientDirectory.Rows,
+        .. Reminders.Rows,
+        .. ForCalls().SelectMany(static feature => feature.Rows),
+    ];
+
+    /// <summary>Creates the halves that run before ordering. Their order is that of their writes in an outcome.</summary>
+    public static CallFeature[] ForCalls() =>
+        [
+            new IndexFeature(),
+            new OutboxFeature(),
+            new StreamFeature(),
+            new FeedFeature(),
+            new EventFeature(),
+            new SchemaFeature(),
+            new HistoryFeature(),
+            new CallIdFeature(),
+        ];
+
+    /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>
+    public static RowKind? KindOf(string key) => key is ['~', ..] ? Array.Find(Rows, kind => kind.Includes(key)) : null;
+}
