@@ -33,7 +33,9 @@ internal sealed class ReplicatedGrainService(
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
-    private readonly GrainOutcomeApplier _applier = new(clock, observer, classes.Indexes);
+    private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, state =>
+        GrainFeatures.ForBatches(state, classes)
+    );
 
     public string Name => TableName;
 
@@ -68,7 +70,7 @@ internal sealed class ReplicatedGrainService(
 
     public WaitingWork? OldestRequest => _applier.OldestRequest;
 
-    public long UnindexedGrains => _applier.UnindexedGrains;
+    public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
 
     public CallIdUsage CallIds => _applier.CallIds.Usage;
 
@@ -210,6 +212,8 @@ internal sealed class ReplicatedGrainService(
                     or nameof(GrainCall.RemoveRoles)
                     or nameof(GrainCall.Remind)
             };
+
+    private T Feature<T>() => _applier.Features.OfType<T>().Single();
 
     private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
         grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);

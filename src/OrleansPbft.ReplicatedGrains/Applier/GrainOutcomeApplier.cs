@@ -9,14 +9,16 @@ namespace OrleansPbft.ReplicatedGrains;
 /// outbox. It knows no grain class, so a replay needs no code of the application.
 /// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
-/// <param name="indexes">Counts unindexed grains, and tells whether a fill needs a poll to begin, because nobody may call.</param>
-internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObserver? observer, IndexCatalog indexes)
-    : IOutcomeApplier
+internal sealed class GrainOutcomeApplier(
+    OrderedStore store,
+    ReminderClock? clock,
+    IGrainServiceObserver? observer,
+    Func<ServiceState, BatchFeature[]> createFeatures
+) : IOutcomeApplier
 {
     private const int MaxRecordedOperations = 256;
     private const int MaxChangedTopics = 100_000;
 
-    private readonly OrderedStore _store = new();
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private HashSet<string> _changed = [];
     private bool _hasAllChanged;
@@ -25,16 +27,17 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
     private volatile WaitingWork? _oldestWork;
     private volatile WaitingWork? _oldestRequest;
-    private long _unindexedGrains;
 
-    public StateTable State => _store.State;
+    public StateTable State => store.State;
 
-    public ServiceState Values => field ??= new(_store);
+    public ServiceState Values => field ??= new(store);
+
+    public BatchFeature[] Features { get; } = createFeatures(new(store));
 
     public CallIdSweeper CallIds => field ??= new(Values);
 
     /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
-    public bool MayHaveHidden => _store.MayHaveHidden;
+    public bool MayHaveHidden => store.MayHaveHidden;
 
     /// <summary>Counts how often the table was replaced.</summary>
     public int Restores { get; private set; }
@@ -47,8 +50,6 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     public WaitingWork? OldestWork => _oldestWork;
 
     public WaitingWork? OldestRequest => _oldestRequest;
-
-    public long UnindexedGrains => Volatile.Read(ref _unindexedGrains);
 
     /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
     public bool WasLastPrivileged { get; private set; }
@@ -63,29 +64,32 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     private long? NextDue =>
         _waiting.Keys.Except(Members.Names).Any()
             ? 0
-            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue, CallIds.PollDue }.Min();
+            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue, CallIds.PollDue }
+                .Concat(Features.Select(feature => feature.NextDue(Members)))
+                .Min();
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
     {
-        if (!_store.Restore(state))
+        if (!store.Restore(state))
             return false;
         Restores++;
         CallIds.OnRestored();
+        foreach (var feature in Features)
+            feature.OnRestored();
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
         OnOutboxChanged();
         _oldestWork = new Reminders(Values).Oldest;
-        CountUnindexed();
-        clock?.OnScheduled(_store.MayHaveHidden || indexes.NeedsFill(Values) ? 0 : NextDue);
+        clock?.OnScheduled(store.MayHaveHidden ? 0 : NextDue);
         return true;
     }
 
     public void OnApplied(in OperationContext context, RowChange[] changes, ReadOnlyMemory<byte> notes, object? trace)
     {
-        var revision = _store.Revision;
-        _store.OnWritten(changes);
-        Invariant.Require(_store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
+        var revision = store.Revision;
+        store.OnWritten(changes);
+        Invariant.Require(store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
         _lastCalledAt = context.Timestamp;
         CallIds.OnApplied(context, changes);
         Follow(OperationNotes.Read(notes));
@@ -124,6 +128,8 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
     public void EndBatch()
     {
         var hasSwept = CallIds.EndBatch();
+        foreach (var feature in Features)
+            _batchEffects |= feature.EndBatch(_batchEffects, _lastCalledAt);
         clock?.OnScheduled(CallIds.PollDue);
         if (_batchEffects.HasFlag(OperationEffects.ChangedOutbox))
             OnOutboxChanged();
@@ -135,7 +141,7 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
             new HistorySweeper(Values).Sweep(_lastCalledAt);
             var hasRun =
                 hasSwept || Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled);
-            _store.Purge();
+            store.Purge();
             clock?.OnPolled(NextDue, hasRun);
         }
         else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
@@ -143,18 +149,11 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
             clock?.OnScheduled(NextDue);
         }
 
-        // A fill runs in polls, and any call may repair a grain.
-        if (_batchEffects.HasFlag(OperationEffects.Polled) || UnindexedGrains > 0)
-            CountUnindexed();
-
         if ((_batchEffects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
             _oldestWork = new Reminders(Values).Oldest;
         _batchEffects = OperationEffects.None;
-        if (_store.MayHaveHidden)
+        if (store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);
-        // The delay keeps a silo that was upgraded before the others from polling without a pause.
-        if (indexes.NeedsFill(Values))
-            clock?.OnScheduled(_lastCalledAt.Plus(TimeSpan.FromSeconds(1)).Microseconds);
     }
 
     public IReadOnlyCollection<string>? TakeChanged()
@@ -168,8 +167,6 @@ internal sealed class GrainOutcomeApplier(ReminderClock? clock, IGrainServiceObs
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
-
-    private void CountUnindexed() => Volatile.Write(ref _unindexedGrains, indexes.CountUnindexed(Values));
 
     private void OnOutboxChanged()
     {

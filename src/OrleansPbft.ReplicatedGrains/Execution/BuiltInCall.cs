@@ -14,6 +14,13 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
 {
     private readonly RoleCalls _roles = new(transaction);
 
+    public GrainTransaction Transaction => transaction;
+
+    public string Name => call.Call;
+
+    /// <summary>The class that the first argument names.</summary>
+    public GrainClass Class => transaction.Classes.Get(Required<string>(0));
+
     /// <summary>False in a read that is not ordered, and in a signed call.</summary>
     public bool MayWrite => transaction is { Kind: InvocationKind.Ordered, Relay: null };
 
@@ -29,13 +36,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                     Argument<string?>(1),
                     Argument<int>(2)
                 )
-            ),
-            nameof(GrainCall.FindKeys) => Write(
-                IndexesOf().Find(Required<string>(1), Required<RangeQuery>(2), Argument<string?>(3), Argument<int>(4))
-            ),
-            nameof(GrainCall.ListIndexes) => Write(IndexesOf().List()),
-            nameof(GrainCall.ListUnindexedKeys) => Write(
-                IndexesOf().ListUnindexed(Required<string>(1), Argument<string?>(2), Argument<int>(3))
             ),
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains(PathIn(RequireReadable(GrainData.Keys, hasKey: true)).ToString())
@@ -76,14 +76,17 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                 _roles.AllowUsers(Required<string>(0), Argument<UserGrant?>(1))
             ),
             nameof(GrainCall.RemoveRoles) when MayWrite => Write(_roles.RemoveRoles(Required<string>(0))),
-            _ => throw new OperationRejectedException(
-                MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
-            ),
+            _ => transaction
+                .Features.Select(feature => feature.TryAnswer(this))
+                .FirstOrDefault(static result => result is not null)
+                ?? throw new OperationRejectedException(
+                    MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
+                ),
         };
 
     private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
 
-    private T? Argument<T>(int index)
+    public T? Argument<T>(int index)
     {
         try
         {
@@ -97,21 +100,15 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         }
     }
 
-    private T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
+    public T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
 
     private OperationRejectedException Malformed(int index) =>
         new($"Argument {index + 1} of {call.Call} is missing or malformed.");
 
     private GrainPath PathIn(GrainClass grain) => new(grain.Name, grain.Interface.Normalize(Required<string>(1)));
 
-    private IndexQuery IndexesOf() =>
-        new(transaction, transaction.Classes.Get(Required<string>(0)), transaction.Caller);
-
-    private GrainClass RequireReadable(GrainData data, bool hasKey = false)
-    {
-        var grain = transaction.Classes.Get(Required<string>(0));
-        return RequireReadable(grain, data, hasKey ? PathIn(grain).Key : null);
-    }
+    private GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
+        RequireReadable(Class, data, hasKey ? PathIn(Class).Key : null);
 
     private GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
         transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)

@@ -8,4 +8,19 @@ internal abstract class CallFeature
 {
     /// <summary>The kinds of rows that the feature owns.</summary>
     public abstract RowKind[] Rows { get; }
+
+    /// <summary>A grain call has returned, and its grain was saved. The call's savepoint covers what this writes.</summary>
+    public virtual void OnSaved(GrainActivation grain, Invocation call) { }
+
+    /// <summary>Returns the result of one of the feature's built-in calls; null for other calls.</summary>
+    public virtual byte[]? TryAnswer(BuiltInCall call) => null;
+
+    /// <summary>Predicts the rows for calls of some grains. It runs on any thread, and has no state.</summary>
+    public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
+
+    /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>
+    public virtual void FindLosses(StoredStateCheck check) { }
+
+    /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
+    public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;
 }

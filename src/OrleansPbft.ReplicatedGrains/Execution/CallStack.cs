@@ -77,6 +77,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             }
 
             grain.Save();
+            foreach (var feature in transaction.Features)
+                feature.OnSaved(grain, call);
             grain.History?.Append(call);
         }
         catch (Exception problem)

@@ -248,7 +248,6 @@ internal sealed class GrainActivation
         }
 
         Record.Save(Transaction.State, _recordKey);
-        IndexStore.OnSaved(this);
     }
 
     public void Close() => _isClosed = true;

@@ -45,6 +45,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     public GrainSettings Settings { get; private set; } = getSettings();
 
+    public CallFeature[] Features { get; private set; } = [];
+
     public DecodedStateCache DecodedStates { get; } = new();
 
     /// <summary>The open snapshot, with the writes of the calls so far.</summary>
@@ -60,6 +62,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         Settings = getSettings();
         _mayHaveOutdatedSchemas |= Settings.Restores != restores;
         _isFirstCall = true;
+        Features = GrainFeatures.ForCalls();
         _periods = null;
         _recorded.Clear();
         _hasCurrentSchemas = false;
@@ -259,10 +262,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             var size = State.Size;
             var start = State.Save();
             call.WasAccepted = work is not Reminder;
-            if (work is IndexFill fill)
-                Fill(call, fill);
-            else
-                call.InTransaction(caller: null, transaction => transaction.Run(work));
+            call.InTransaction(caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
                 GrainQuota.Require(call, size, start);
             return Complete(call, True, (work.Path, work.Name));
@@ -270,7 +270,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             State.RollbackTo(taken);
-            var isKept = ordered.NeedsIndex || NeedsAnotherVersion(call, work);
+            var isKept = ordered.MustWait || NeedsAnotherVersion(call, work);
             State.RollbackTo(taken); // reading arguments may have run constructors
             call.Reset(effects);
             call.Steps += GrainPrices.StepsPerFailure;
@@ -296,21 +296,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return !_hasCurrentIndexes;
     }
 
-    private void Fill(RunningCall call, IndexFill fill)
-    {
-        const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
-        var probe = call.InTransaction(caller: null, transaction =>
-        {
-            var probe = new IndexProbe(transaction);
-            fill.Run(transaction, probe, options.MaxOutcomeBytes / OutcomeBytesPerChar);
-            return probe;
-        });
-
-        call.Steps += probe.Steps;
-        if (probe.Failure is var (key, reason))
-            Observer?.OnFailed($"The getter of the index {fill.Grain}/{key}.{fill.Name}", reason);
-    }
-
     /// <summary>
     /// True if failed work has met a class that conflicts with its schema, or is a one-way call that this version cannot
     /// read. Calls go on after the check of an upgrade, so that check cannot rule out either.
@@ -321,7 +306,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             return true;
         return work is OneWayCall
             && call.InTransaction(caller: null, transaction =>
-                new StoredStateCheck(transaction, options, checkEnum: null).FindLoss(work) is not null
+                work.FindLoss(new(transaction, options, checkEnum: null)) is not null
             );
     }
 

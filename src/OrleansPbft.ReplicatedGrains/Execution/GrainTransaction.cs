@@ -63,6 +63,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The runner's call; null in a transaction that stores nothing, such as a check or a probe.</summary>
     public RunningCall? Call { get; init; }
 
+    public CallFeature[] Features => Call?.Runner.Features ?? [];
+
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
 
@@ -174,7 +176,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public int EnvironmentDefaults { get; private set; }
 
     /// <summary>The index whose getter runs; null for none.</summary>
-    public GrainIndex? RunningGetter { get; set; }
+    public object? RunningGetter { get; set; }
 
     /// <inheritdoc cref="CallStack.Unsaved"/>
     public IEnumerable<GrainActivation> UnsavedGrains => _calls.Unsaved;
@@ -252,28 +254,36 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         }
     }
 
-    /// <summary>Runs a reminder, a one-way call, a stream delivery or an outbox callback.</summary>
+    /// <summary>Runs scheduled work, which has no result.</summary>
     /// <inheritdoc cref="Run(GrainCall)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
         Work = work;
+        work.Run(this);
+        return default;
+    }
+
+    /// <inheritdoc cref="Run(ScheduledWork)"/>
+    public void RunOneWay(OneWayCall call)
+    {
+        var (grain, path) = Classes.Resolve(call.Path);
+        // The client that caused this one-way call may have lost its access since. The call then still runs, but
+        // without a caller and so without that client's rights. Dropping the call could leave work half done, such
+        // as a transfer that has debited one account but not credited the other.
+        if (Readmit(call.Caller) is { } caller)
+            (Caller, User) = caller;
+        Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
+        var invocation = new OneWayInvocation(grain, path, call, GrainPath.Parse(call.Sender!));
+        Announce(path, invocation.Name);
+        _calls.Run(invocation);
+    }
+
+    /// <summary>Runs work whose method is in no grain interface.</summary>
+    public void RunCallback(ScheduledWork work)
+    {
         var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
         var (grain, path) = Classes.Resolve(work.Path);
-        if (work is OneWayCall call)
-        {
-            // The client that caused this one-way call may have lost its access since. The call then still runs, but
-            // without a caller and so without that client's rights. Dropping the call could leave work half done, such
-            // as a transfer that has debited one account but not credited the other.
-            if (Readmit(call.Caller) is { } caller)
-                (Caller, User) = caller;
-            Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
-            var invocation = new OneWayInvocation(grain, path, call, sender);
-            Announce(path, invocation.Name);
-            _calls.Run(invocation);
-            return default;
-        }
-
         if (
             work is StreamItem waiting
             && StreamPath.Parse(waiting.Name) is var stream
@@ -281,7 +291,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         )
         {
             if (new Subscriptions(State).Find(stream, path) is not { } subscription)
-                return default;
+                return;
             if (FindRefusal(sender!.Value.Name, stream, grain, subscription) is { } refusal)
             {
                 if (waiting.Error is null)
@@ -303,7 +313,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                     StreamItem item => StreamDelivery.DeliverAsync(instance, item),
                     _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
                 }));
-        return default;
     }
 
     /// <summary>
@@ -378,8 +387,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 $"The getter of the index {index} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
             );
     }
-
-    public void OnIndexNotReady() => _operation?.NeedsIndex = true;
 
     /// <summary>
     /// Prepares a change to a reminder or other scheduled work, and returns the store of that work. Checks that the

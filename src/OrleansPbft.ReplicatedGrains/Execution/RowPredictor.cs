@@ -12,6 +12,8 @@ internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byt
 /// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>
 internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
 {
+    public GrainClasses Classes => classes;
+
     /// <inheritdoc cref="IPrefetchedService.PredictKeys"/>
     public IEnumerable<IEnumerable<byte[]>> Predict(
         IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations
@@ -40,15 +42,16 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
         }
 
         foreach (var paths in called.GroupBy(static path => path.Name))
-            rows.AddRange(classes.Find(paths.Key) is { } grain ? RowsOf(grain, paths) : []);
+            rows.AddRange(classes.Find(paths.Key) is { } grain ? RowsOf(grain, [.. paths]) : []);
         yield return rows.Select(static row => Encoding.UTF8.GetBytes(row.Key));
         yield return rows.Select(Follow).OfType<string>().Select(Encoding.UTF8.GetBytes);
     }
 
-    private IEnumerable<PredictedRow> RowsOf(GrainClass grain, IEnumerable<GrainPath> paths)
+    private IEnumerable<PredictedRow> RowsOf(GrainClass grain, GrainPath[] paths)
     {
         var markers = Follow(EventLog.PredictMarkers(grain.Name));
-        var indexes = grain.Indexes.Select(classes.Indexes.PredictPrefix).OfType<string>().ToArray();
+        foreach (var row in GrainFeatures.ForCalls().SelectMany(feature => feature.Predict(this, grain, paths)))
+            yield return row;
         foreach (var path in paths)
         {
             yield return new(path.ToString());
@@ -56,8 +59,6 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
                 yield return new(markers + path.Key);
             if (grain.History is not null)
                 yield return HistoryStore.Predict(path);
-            foreach (var prefix in indexes)
-                yield return IndexStore.Predict(prefix, path.Key);
         }
     }
 

@@ -207,18 +207,9 @@ internal sealed class Reminders(ServiceState state)
         }
     }
 
-    private static string IdOf(GrainPath grain, string name) => $"{ByName}{grain.Prefix}{name}";
+    public static string IdOf(GrainPath grain, string name) => $"{ByName}{grain.Prefix}{name}";
 
-    private static string IdOf(ScheduledWork work) =>
-        FairQueue.IdOf(
-            work.Due,
-            work switch
-            {
-                QueuedWork queued => queued.Position.ToSortable(),
-                IndexFill fill => fill.Prefix,
-                _ => IdOf(work.Path, work.Name),
-            }
-        );
+    private static string IdOf(ScheduledWork work) => FairQueue.IdOf(work.Due, work.SortKey);
 
     private static string AgeKeyOf(ScheduledWork work) =>
         ByAge + FairQueue.IdOf(work.WaitingSince ?? work.Due, IdOf(work));

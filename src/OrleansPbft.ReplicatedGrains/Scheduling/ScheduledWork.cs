@@ -14,11 +14,9 @@ namespace OrleansPbft.ReplicatedGrains;
 [JsonDerivedType(typeof(IndexFill), IndexFill.Kind)]
 internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
 {
-    [JsonIgnore]
     public GrainPath Path => new(Grain, Key);
 
     /// <summary>The method that runs. The name of a reminder or a stream is data, and selects no method.</summary>
-    [JsonIgnore]
     public string Method =>
         this switch
         {
@@ -26,6 +24,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
             StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
             _ => Name,
         };
+
+    /// <summary>Tells the work from other work that is due at the same time, and orders such work.</summary>
+    public abstract string SortKey { get; }
 
     /// <inheritdoc cref="GrainTransaction.Origin"/>
     public string? Origin { get; init; }
@@ -51,6 +52,12 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
 
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
+
+    /// <summary>Runs the work, before ordering. If it throws, it has changed nothing.</summary>
+    public virtual void Run(GrainTransaction transaction) => transaction.RunCallback(this);
+
+    /// <summary>Describes why the current classes cannot run the work; null if they can.</summary>
+    public virtual string? FindLoss(StoredStateCheck check) => check.FindLossOf(this);
 
     /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
@@ -80,8 +87,9 @@ internal sealed record Reminder(
 
     private static readonly TimeSpan MinPeriod = TimeSpan.FromSeconds(1);
 
+    public override string SortKey => Reminders.IdOf(Path, Name);
+
     /// <summary>False for values that <see cref="Create"/> cannot have made.</summary>
-    [JsonIgnore]
     public bool IsValid =>
         Name.Length is > 0 and <= MaxNameChars
         && Failures >= 0
@@ -153,7 +161,10 @@ internal abstract record QueuedWork(
     long Due,
     EventPosition Position,
     string? Sender
-) : ScheduledWork(Grain, Key, Name, Due);
+) : ScheduledWork(Grain, Key, Name, Due)
+{
+    public override string SortKey => Position.ToSortable();
+}
 
 /// <summary>A call of a <c>[OneWay]</c> method that a grain has made.</summary>
 /// <param name="Caller">
@@ -173,6 +184,8 @@ internal sealed record OneWayCall(
 ) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
     public override string Describe() => "one-way call";
+
+    public override void Run(GrainTransaction transaction) => transaction.RunOneWay(this);
 }
 
 /// <summary>An item of a stream, on its way to one subscriber.</summary>

@@ -22,6 +22,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     private static readonly string[] OfRc2 = ["~event-dropped/", "~old/"];
 
     private readonly ServiceState _state = new(store);
+    private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
     private readonly List<string> _fragmented = [];
     private readonly SortedSet<string> _logs = new(StringComparer.Ordinal);
@@ -74,7 +75,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 _fragmented.Add(text);
         }
         else
-            WriteReserved(kind, KeyOf(entry), line.IsFragment ? entry.Value.Span : StoredForm.ToJson(entry.Value));
+            WriteReserved(kind, KeyOf(entry), line.IsFragment ? StoredForm.FromJson(entry.Value.Span) : entry.Value);
     }
 
     /// <summary>
@@ -124,7 +125,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
-                ? check.FindLoss(StoredRecords.Decode<ScheduledWork>(entry.Value))
+                ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
             : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
             && Subscriptions.Parse(key) is var (grain, stream)
                 ? check.FindLoss(grain, new Subscriptions(_state).Find(stream, grain)!)
@@ -150,6 +151,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>Records the schemas, after the second pass.</summary>
     public void EndChecking() => new SchemaStore(_state, classes).RecordImported(Missing);
 
+    /// <summary>True if a stored object has this discriminator.</summary>
+    public static bool IsOfType(ReadOnlyMemory<byte> value, string wanted) =>
+        JsonElement.Parse(StoredForm.ToJson(value)).TryGetProperty(MemberSet.Discriminator, out var type)
+        && type.ValueEquals(wanted);
+
     private static bool IsDerived(string key) =>
         GrainFeatures.KindOf(key)?.Import == OnImport.Rebuild
         || OfRc2.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
@@ -158,9 +164,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         Utf8.IsValid(entry.KeySpan)
             ? Encoding.UTF8.GetString(entry.KeySpan)
             : throw new InvalidDataException("Its key is not UTF-8.");
-
-    private static bool IsOfKind(ReadOnlySpan<byte> json, string wanted) =>
-        JsonElement.Parse(json).TryGetProperty(MemberSet.Discriminator, out var kind) && kind.ValueEquals(wanted);
 
     /// <summary>Replaces a collection entry, or one member of a grain's record.</summary>
     private void Rewrite(string key, string member, byte[] value)
@@ -177,13 +180,14 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     }
 
     /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
-    private void WriteReserved(RowKind? kind, string key, ReadOnlySpan<byte> json)
+    private void WriteReserved(RowKind? kind, string key, ReadOnlyMemory<byte> value)
     {
         bool Begins(string prefix) => kind?.Prefix == prefix;
-        if (json.SequenceEqual("null"u8))
+        var json = StoredForm.ToJson(value);
+        if (json.AsSpan().SequenceEqual("null"u8))
             throw new InvalidDataException("Its json is null.");
-        if (Begins(Reminders.ByTime) && IsOfKind(json, IndexFill.Kind))
-            return; // the new cluster fills all indexes again
+        if (kind is not null && Array.Exists(_features, feature => feature.TryImport(this, kind, key, value)))
+            return;
         if (Begins(ClientDirectory.ById))
         {
             UnapprovedRoles.UnionWith(
@@ -197,7 +201,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
         else if (
             Begins(Reminders.ByTime)
-            && IsOfKind(json, "reminder")
+            && IsOfType(value, "reminder")
             && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder
         )
             new Reminders(_state).Set(

@@ -36,6 +36,15 @@ internal sealed class StoredStateCheck(
     /// </summary>
     public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
 
+    public GrainTransaction Transaction => transaction;
+
+    public ServiceState State => transaction.State;
+
+    public GrainClasses Classes => transaction.Classes;
+
+    /// <summary>The first message for each grain type that would lose data.</summary>
+    public SortedDictionary<string, string> Losses => field ??= new(StringComparer.Ordinal);
+
     /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
     /// <returns>One message for each grain type that would lose data, with its conflicts or else its first loss.</returns>
     public static IReadOnlyList<string> FindLosses(
@@ -58,9 +67,10 @@ internal sealed class StoredStateCheck(
             return ["The saved state is not one of replicated grains."];
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
+        var features = GrainFeatures.ForCalls();
         var schemas = new SchemaStore(values, classes);
         var check = new StoredStateCheck(scan, options, schemas.CreateEnumCheck());
-        var losses = new SortedDictionary<string, string>(StringComparer.Ordinal);
+        var losses = check.Losses;
         foreach (var (grain, conflicts) in schemas.FindConflicts())
             losses.Add(grain, conflicts);
         // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
@@ -72,22 +82,21 @@ internal sealed class StoredStateCheck(
         foreach (var (key, bytes) in records)
         {
             var path = GrainPath.Parse(key)!.Value;
-            if (
-                !losses.ContainsKey(path.Name)
-                && (check.FindLoss(path, new(bytes), readsEntries: true) ?? IndexStore.FindMismatch(scan, path))
-                    is { } loss
-            )
+            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
         foreach (var work in new Reminders(values).All.SelectMany(check.WithLaterDeliveries))
         {
-            if (check.FindLoss(work) is { } loss)
+            if (work.FindLoss(check) is { } loss)
                 losses.TryAdd(
                     work.Grain,
                     $"{work.Path} has the {(work is OneWayCall ? "waiting call" : work.Describe())} {work.Name}, but {loss}"
                 );
         }
+
+        foreach (var feature in features)
+            feature.FindLosses(check);
 
         foreach (var request in new OutboxStore(values).All)
         {
@@ -127,8 +136,7 @@ internal sealed class StoredStateCheck(
         FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
 
     /// <summary>Describes why the current classes cannot run scheduled work; null if they can.</summary>
-    public string? FindLoss(ScheduledWork work) =>
-        work is IndexFill ? null : FindLoss(work.Path, grain => FindLoss(grain, work));
+    public string? FindLossOf(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
 
     /// <summary>
     /// Describes why the current classes cannot receive the items of a stream subscription; null if they can.

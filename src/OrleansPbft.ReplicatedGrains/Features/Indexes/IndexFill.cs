@@ -27,7 +27,11 @@ internal sealed record IndexFill(
     /// <summary>After so many, which take four minutes, a grain that hangs or is not deterministic counts as unindexed.</summary>
     public const int MaxPostponements = 8;
 
+    private const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
+
     private static readonly TimeSpan Pause = TimeSpan.FromSeconds(10);
+
+    public override string SortKey => Prefix;
 
     public override string Describe() => "fill of the index";
 
@@ -39,8 +43,10 @@ internal sealed record IndexFill(
             Postponements = 0,
         };
 
-    /// <param name="maxChars">The slice ends when its terms and keys have so many characters.</param>
-    public void Run(GrainTransaction transaction, IndexProbe probe, int maxChars)
+    /// <remarks>A fill ends by itself if its class or its index is gone.</remarks>
+    public override string? FindLoss(StoredStateCheck check) => null;
+
+    public override void Run(GrainTransaction transaction)
     {
         var state = transaction.State;
         if (transaction.Classes.Indexes.Open(state, this) is not { } store)
@@ -57,7 +63,16 @@ internal sealed record IndexFill(
         }
 
         transaction.UseSchema(store.Index.Grain);
-        var (terms, next) = ReadSlice(transaction, store, probe, maxChars);
+        var (call, probe) = (transaction.Call!, new IndexProbe(transaction));
+        var (terms, next) = ReadSlice(
+            transaction,
+            store,
+            probe,
+            call.Runner.Options.MaxOutcomeBytes / OutcomeBytesPerChar
+        );
+        call.Steps += probe.Steps;
+        if (probe.Failure is var (failed, reason))
+            call.Runner.Observer?.OnFailed($"The getter of the index {Grain}/{failed}.{Name}", reason);
         foreach (var (key, term) in terms)
             store.Set(key, term);
 
@@ -76,6 +91,7 @@ internal sealed record IndexFill(
             );
     }
 
+    /// <param name="maxChars">The slice ends when its terms and keys have so many characters.</param>
     /// <returns>The terms, and the key with which the next slice begins; null if this slice is the last.</returns>
     private (List<(string Key, string? Term)> Terms, string? Next) ReadSlice(
         GrainTransaction transaction,

@@ -30,39 +30,6 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
             Unindexed: 0
         );
 
-    /// <summary>Updates the indexes of a grain that was just saved. What a getter changes in memory is never stored.</summary>
-    /// <inheritdoc cref="GrainIndex.TermOf" path="/exception"/>
-    public static void OnSaved(GrainActivation grain)
-    {
-        var transaction = grain.Transaction;
-        var defaults = transaction.EnvironmentDefaults;
-        foreach (var index in grain.Class.Indexes)
-        {
-            var term = grain.Record.Members is [] ? null : index.TermOf(grain);
-            if (transaction.EnvironmentDefaults != defaults) // a getter has loaded a default that was not stored
-            {
-                var probe = new IndexProbe(transaction);
-                term = probe.TermOf(index, grain.Path.Key);
-                GrainMeter.Charge(probe.Steps);
-            }
-
-            var store = transaction.Classes.Indexes.Open(transaction.State, index);
-            store?.Set(grain.Path.Key, term); // null only in a transaction that stores nothing
-        }
-    }
-
-    /// <summary>Describes a filled index that lists a grain under another value than its getter gives; null for none.</summary>
-    public static string? FindMismatch(GrainTransaction transaction, GrainPath path) =>
-        (
-            from index in transaction.Classes.Get(path.Name).Indexes
-            let store = transaction.Classes.Indexes.Open(transaction.State, index)
-            where store is not null
-            let stored = store.FindTerm(path.Key)
-            where stored is null ? store.Status.State == IndexState.Ready : stored != Failed
-            where new IndexProbe(transaction).TermOf(index, path.Key) is not Failed and var current && current != stored
-            select $"the index {index.Name} lists it under another value than its getter now gives. Raise the Version in its [Indexed], so that the index is filled again."
-        ).FirstOrDefault();
-
     /// <summary>Predicts the two rows that a grain has now.</summary>
     public static PredictedRow Predict(string rows, string key) =>
         new(rows + ByKey + key, term => rows + ByTerm + StoredRecords.Decode<string>(term) + key);

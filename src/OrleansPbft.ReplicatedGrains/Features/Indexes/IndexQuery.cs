@@ -70,7 +70,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         if (status.State == IndexState.Ready)
             return status;
 
-        transaction.OnIndexNotReady();
+        transaction.Call?.Ordered?.MustWait = true;
         var advice =
             status.State == IndexState.Paused
                 ? "It is paused until the state is below its quota, and the class can read its stored data."

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Describes the code that the getter of an index can run, so that an upgrade can tell whether it has changed.</summary>
 /// <remarks>
 /// The text has no metadata tokens and no numbers of generated members, because those change with unrelated code. Only
-/// woven assemblies are read. For all other code, <see cref="IndexStore.FindMismatch"/> compares the values.
+/// woven assemblies are read. For all other code, <see cref="IndexFeature.FindMismatch"/> compares the values.
 /// </remarks>
 internal sealed class GetterCode
 {

@@ -1,0 +1,21 @@
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The half of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
+/// <remarks>
+/// Nobody endorses its writes. So they must follow from the state and the agreed outcomes alone, never from a grain class,
+/// and may change only with a new <see cref="ProtocolOptions.FormatVersion"/>. An instance serves one table.
+/// </remarks>
+internal abstract class BatchFeature
+{
+    /// <summary>The table was replaced.</summary>
+    public virtual void OnRestored() { }
+
+    /// <summary>Ends a batch whose operations have had these effects. Returns the feature's own effects.</summary>
+    /// <param name="now">The agreed time of the last call.</param>
+    public abstract OperationEffects EndBatch(OperationEffects effects, Instant now);
+
+    /// <summary>When the feature needs a poll, in microseconds of agreed time; null for never. It changes no result.</summary>
+    public abstract long? NextDue(MemberKeys members);
+}
