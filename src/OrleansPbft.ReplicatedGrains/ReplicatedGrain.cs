@@ -252,7 +252,7 @@ public abstract class ReplicatedGrain : IGrainBase
         where TEvent : notnull
     {
         ArgumentNullException.ThrowIfNull(@event);
-        Transaction.Publish(Activation, @event);
+        EventFeature.Publish(Activation.UseCall(), @event);
     }
 
     /// <summary>Lists the keys of the grains of a type that exist, in the order of their UTF-8 bytes.</summary>

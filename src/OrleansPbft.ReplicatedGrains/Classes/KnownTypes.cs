@@ -35,15 +35,13 @@ internal sealed class KnownTypes(GrainClass grain)
     public static string? NameIfGeneric(Type type) =>
         type.IsGenericType && NameOf(type) is var name && !name.Contains('<') ? name : null;
 
-    /// <summary>Returns null if there is no such class.</summary>
-    public Type? Find(StoredEvent published) =>
-        published.Class is { } name
-            ? Find(name)
-            : _events.GetOrAdd((published.Name, published.Namespace), _ =>
-                OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, published.Name, published.Namespace))
-            );
+    /// <summary>Finds the class of an event by the names that its subscribers get; null if there is none.</summary>
+    public Type? Find(string name, string? @namespace) =>
+        _events.GetOrAdd((name, @namespace), _ =>
+            OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, name, @namespace))
+        );
 
-    /// <inheritdoc cref="Find(StoredEvent)"/>
+    /// <summary>Returns null if there is no such class.</summary>
     public Type? Find(OutboxRequest request)
     {
         if (request.Class is { } name)

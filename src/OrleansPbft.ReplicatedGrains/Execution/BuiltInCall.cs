@@ -42,9 +42,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
             ),
             nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
-            nameof(GrainCall.ReadEvents) => Write(ReadEvents()),
-            nameof(GrainCall.WaitForEvents) => WaitForEvents(),
-            nameof(GrainCall.LatestEvent) => Write(GetLatestEvent()),
             nameof(GrainCall.ReadHistory) => HistoryJson.Encode(ReadHistory()),
             nameof(GrainCall.ReadChanges) => AskFeed(feed => feed.ReadChanges(Argument<EventPosition?>(2))),
             nameof(GrainCall.ScanValues) => AskFeed(feed => feed.Scan(Required<string>(2))),
@@ -110,7 +107,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     private GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
         RequireReadable(Class, data, hasKey ? PathIn(Class).Key : null);
 
-    private GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
+    public GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
         transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
             ? grain
             : throw new UnauthorizedAccessException(
@@ -162,77 +159,12 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         );
     }
 
-    /// <summary>
-    /// Resolves the name of an event log, checks the caller's access, and returns the key by which to filter the
-    /// events.
-    /// </summary>
-    /// <param name="isForPosition">True if the caller learns only the log's position, and none of its events.</param>
-    private (EventLog Log, string? Key) LogOf(string name, string? key, bool isForPosition)
-    {
-        if (name == EventLog.Observers)
-            key = transaction.User is null
-                ? $"{transaction.Caller}"
-                : throw new UnauthorizedAccessException(
-                    "A user may not read the calls of the server's observers. Create the observer directly with the client that ForUser returns."
-                );
-        else if (name.StartsWith(EventLog.Streams, StringComparison.Ordinal))
-            name = StreamPath.Parse($"{name[EventLog.Streams.Length..]}/{key ?? "*"}").Log;
-        else if (name == EventLog.Changes && isForPosition)
-            key = null;
-        else
-        {
-            var grain = transaction.Classes.Get(name);
-            key = key is null ? null : grain.Interface.Normalize(key);
-            name = RequireReadable(grain, GrainData.Events, key).Name;
-        }
-
-        return (new(transaction.State, name), key);
-    }
-
     private GrainHistoryPage ReadHistory()
     {
         if (Required<string>(0) == RoleCalls.HistorySubject)
             return _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2));
         var grain = RequireReadable(GrainData.History, hasKey: true);
         return transaction.History.Read(grain, PathIn(grain), Required<HistoryQuery>(2));
-    }
-
-    private EventPosition GetLatestEvent()
-    {
-        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: true);
-        return log.LatestOf(key);
-    }
-
-    private EventPage ReadEvents()
-    {
-        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: false);
-        var page = log.Read(key, Argument<EventPosition?>(2), transaction.Call!.Runner.Options.MaxResultDataBytes);
-        // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
-        var readable = page
-            .Events.TakeWhile(published =>
-                published.Publisher is null
-                || transaction.Caller is null
-                || transaction
-                    .Classes.Find(published.Publisher)
-                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
-            )
-            .ToArray();
-        if (readable.Length == page.Events.Count)
-            return page;
-        if (readable is [.., var last])
-            return new(readable, last.Position, HasMore: true, IsExpired: false);
-        var token = StreamPath.TokenOf(page.Events[0].Position);
-        throw new UnauthorizedAccessException(
-            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
-        );
-    }
-
-    private byte[] WaitForEvents()
-    {
-        var (log, key) = LogOf(Required<string>(0), Argument<string?>(1), isForPosition: true);
-        if (log.IsAtEnd(key, Argument<EventPosition>(2)))
-            transaction.Call!.Awaited = log.TopicsOf(key);
-        return Write<object?>(null);
     }
 
     /// <summary>

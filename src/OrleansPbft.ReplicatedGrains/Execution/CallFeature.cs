@@ -23,4 +23,7 @@ internal abstract class CallFeature
 
     /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
     public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;
+
+    /// <summary>An import has written all rows.</summary>
+    public virtual void EndWriting(GrainImport import) { }
 }

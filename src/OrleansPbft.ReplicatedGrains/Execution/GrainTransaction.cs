@@ -19,7 +19,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     private readonly GrainOperation? _operation;
     private readonly CallStack _calls;
-    private readonly CallBudget _budget;
     private readonly (GrainTransaction? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
@@ -45,9 +44,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         State = state;
         _operation = operation;
         Caller = caller;
-        _budget = budget ?? new();
+        Budget = budget ?? new();
         Members = members ?? MemberKeys.None;
-        _calls = new(this, _budget, operation);
+        _calls = new(this, Budget, operation);
         _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
         _current = this;
         SynchronizationContext.SetSynchronizationContext(new InlineContext(this));
@@ -64,6 +63,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public RunningCall? Call { get; init; }
 
     public CallFeature[] Features => Call?.Runner.Features ?? [];
+
+    public CallBudget Budget { get; }
 
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
@@ -189,7 +190,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         {
             EnvironmentReads++;
             return _operation
-                ?? throw _budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
+                ?? throw Budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
         }
     }
 
@@ -333,7 +334,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             throw CallEnded();
         try
         {
-            _budget.Charge(Math.Max(GrainPrices.StepsPerNestedCall, grain.Key.Length));
+            Budget.Charge(Math.Max(GrainPrices.StepsPerNestedCall, grain.Key.Length));
             if (callId is not null)
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."
@@ -383,7 +384,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void RequireNoGetter()
     {
         if (RunningGetter is { } index && IsOpen)
-            throw _budget.Abort(
+            throw Budget.Abort(
                 $"The getter of the index {index} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
             );
     }
@@ -396,7 +397,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public Reminders ChangeReminders(int chars)
     {
         RequireWriter("change a reminder, a subscription or the outbox");
-        _budget.Charge(GrainPrices.StepsPerRecord + chars);
+        Budget.Charge(GrainPrices.StepsPerRecord + chars);
         Ordered.Effects |= OperationEffects.Scheduled;
         return new(State);
     }
@@ -431,39 +432,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     {
         if (Call?.SchemaUses.Contains(new(grain, slot)) == false)
             Call.SchemaUses.Add(new(grain, slot));
-    }
-
-    public void Publish(GrainActivation publisher, object @event)
-    {
-        var type = @event.GetType();
-        var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
-        UseSchema(publisher.Class, MessageSlot.OfEvent(type));
-        var published = new StoredEvent(
-            default,
-            default,
-            publisher.Path.Key,
-            GrainEvent.NameOf(type),
-            data,
-            GrainEvent.NamespaceOf(type)
-        )
-        {
-            Class = KnownTypes.NameIfGeneric(type),
-        };
-        var position = Append(publisher.Path.Name, published);
-        publisher.History?.OnPublished(new(position.Index, published.Name, published.Namespace, data));
-    }
-
-    /// <summary>
-    /// Appends an event to the named log of events that clients read. The event gets the agreed time and the next
-    /// position in the order of all events. Returns that position.
-    /// </summary>
-    public EventPosition Append(string log, StoredEvent @event)
-    {
-        RequireWriter("publish an event, or call an observer");
-        _budget.Charge(GrainPrices.StepsPerRecord);
-        @event = @event with { Position = Ordered.NextPosition(), Time = Timestamp.Microseconds };
-        new EventLog(State, log).Append(@event, Ordered.Topics);
-        return @event.Position;
     }
 
     public void Dispose()

@@ -49,20 +49,18 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
 
     private IEnumerable<PredictedRow> RowsOf(GrainClass grain, GrainPath[] paths)
     {
-        var markers = Follow(EventLog.PredictMarkers(grain.Name));
         foreach (var row in GrainFeatures.ForCalls().SelectMany(feature => feature.Predict(this, grain, paths)))
             yield return row;
         foreach (var path in paths)
         {
             yield return new(path.ToString());
-            if (markers is not null)
-                yield return new(markers + path.Key);
             if (grain.History is not null)
                 yield return HistoryStore.Predict(path);
         }
     }
 
-    private string? Follow(PredictedRow row)
+    /// <summary>Returns the key that follows from a row, if that row is cached.</summary>
+    public string? Follow(PredictedRow row)
     {
         try
         {

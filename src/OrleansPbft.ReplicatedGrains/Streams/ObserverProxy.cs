@@ -92,7 +92,8 @@ internal class ObserverProxy : DispatchProxy
             throw new OperationRejectedException($"The arguments of an observer have at most {MaxDepth - 2} levels.");
         }
 
-        GrainTransaction.Running.Transaction.Append(
+        EventFeature.Append(
+            GrainTransaction.Running.Transaction,
             EventLog.Observers,
             new(default, default, $"{Owner}", method.Name, new(call))
         );

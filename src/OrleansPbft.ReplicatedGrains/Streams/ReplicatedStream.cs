@@ -43,7 +43,8 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         transaction.UseSchema(grain.Class, MessageSlot.OfEvent(typeof(T)));
-        var published = transaction.Append(
+        var published = EventFeature.Append(
+            transaction,
             Path.Log,
             new(default, default, Path.Key, type, data)
             {

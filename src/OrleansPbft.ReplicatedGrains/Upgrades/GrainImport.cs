@@ -21,16 +21,21 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     private static readonly string[] OfRc2 = ["~event-dropped/", "~old/"];
 
-    private readonly ServiceState _state = new(store);
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
     private readonly List<string> _fragmented = [];
-    private readonly SortedSet<string> _logs = new(StringComparer.Ordinal);
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
 
+    public GrainClasses Classes => classes;
+
+    public ServiceState State { get; } = new(store);
+
+    /// <summary>After the first pass, a position that precedes all batches, and that no import of other lines has.</summary>
+    public EventPosition Start => new(0, 1, GrainOperation.FirstIndexOf(_checksum));
+
     /// <summary>How many events and stored results of idempotent calls were left out.</summary>
-    public long LeftOut { get; private set; }
+    public long LeftOut { get; set; }
 
     public RoleAuthorityList RoleAuthority { get; init; } = [];
 
@@ -56,21 +61,25 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var text = Encoding.UTF8.GetString(entry.KeySpan);
         _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
         var kind = GrainFeatures.KindOf(text);
-        if (text.StartsWith(EventLog.HeaderPrefix, StringComparison.Ordinal))
-            _logs.Add(text[EventLog.HeaderPrefix.Length..]);
+        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && store.Find(entry.KeySpan) is not null)
+            throw new InvalidDataException($"An earlier line has the same key, {text}.");
+        if (
+            kind is not null
+            && !line.IsFragment
+            && Array.Exists(_features, feature => feature.TryImport(this, kind, KeyOf(entry), entry.Value))
+        )
+            return;
         if (IsDerived(text))
             return;
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
         else if (kind?.Import == OnImport.Merge)
-            new SchemaStore(_state, classes).Import(text, entry.Value);
-        else if (store.Find(entry.KeySpan) is not null)
-            throw new InvalidDataException($"An earlier line has the same key, {text}.");
+            new SchemaStore(State, classes).Import(text, entry.Value);
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
             store.Put(entry.KeySpan, entry.Value.Span);
         else if (!text.StartsWith('~') || kind?.Import == OnImport.Copy)
         {
-            _state.PutBytes(KeyOf(entry), entry.Value.Span);
+            State.PutBytes(KeyOf(entry), entry.Value.Span);
             if (line.IsFragment)
                 _fragmented.Add(text);
         }
@@ -80,8 +89,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>
     /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
-    /// still contain such entries. Then converts the values that came in fragments, compares the schemas, and begins the
-    /// logs of events.
+    /// still contain such entries. Then converts the values that came in fragments.
     /// </summary>
     /// <param name="save">Moves the written rows out of memory.</param>
     /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
@@ -94,21 +102,16 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         _hidden.ForEach(prefix => store.DeletePrefix(prefix));
         foreach (var keys in _fragmented.Chunk(JoinedPerSave))
         {
-            Array.ForEach(keys, key => ExportedEntry.JoinFragments(_state, key));
+            Array.ForEach(keys, key => ExportedEntry.JoinFragments(State, key));
             save();
         }
 
-        var schemas = new SchemaStore(_state, classes);
+        var schemas = new SchemaStore(State, classes);
         if (schemas.FindConflicts().FirstOrDefault().Conflicts is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
         _checkEnum = schemas.CreateEnumCheck();
 
-        // An empty log would accept the default position, although its events were left out. So each log begins at a
-        // position that precedes all batches, and that no import of other lines has.
-        if (classes.Fed.Length > 0)
-            _logs.Add(EventLog.Changes);
-        foreach (var log in _logs)
-            new EventLog(_state, log).Expire(new(0, 1, GrainOperation.FirstIndexOf(_checksum)));
+        Array.ForEach(_features, feature => feature.EndWriting(this));
     }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
@@ -120,17 +123,17 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return;
         var key = Missing.Key = KeyOf(entry);
         if (key == HistoryPeriods.Key)
-            new HistoryPeriods(_state, classes).Save(_state);
-        using var transaction = new GrainTransaction(classes, _state, operation: null, caller: null, budget: null);
+            new HistoryPeriods(State, classes).Save(State);
+        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
             : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
             && Subscriptions.Parse(key) is var (grain, stream)
-                ? check.FindLoss(grain, new Subscriptions(_state).Find(stream, grain)!)
-            : key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal) && _state.Contains(key)
-                ? new HistoryStore(_state, GrainPath.OfPrefix(key[HistoryStore.Prefix.Length..])).CompleteImport(key)
+                ? check.FindLoss(grain, new Subscriptions(State).Find(stream, grain)!)
+            : key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal) && State.Contains(key)
+                ? new HistoryStore(State, GrainPath.OfPrefix(key[HistoryStore.Prefix.Length..])).CompleteImport(key)
             : !key.StartsWith('~')
                 ? FindProblem(
                     check,
@@ -139,7 +142,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                             "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
                         )
                 )
-            : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && _state.FindBytes(key) is { } bytes
+            : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
                 ? FindProblem(check, FeedLocation.Parse(key), bytes)
             : null;
         if (problem is not null)
@@ -149,11 +152,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     }
 
     /// <summary>Records the schemas, after the second pass.</summary>
-    public void EndChecking() => new SchemaStore(_state, classes).RecordImported(Missing);
+    public void EndChecking() => new SchemaStore(State, classes).RecordImported(Missing);
 
     /// <summary>True if a stored object has this discriminator.</summary>
     public static bool IsOfType(ReadOnlyMemory<byte> value, string wanted) =>
-        JsonElement.Parse(StoredForm.ToJson(value)).TryGetProperty(MemberSet.Discriminator, out var type)
+        JsonElement.Parse(StoredForm.ToJson(value)) is { ValueKind: JsonValueKind.Object } json
+        && json.TryGetProperty(MemberSet.Discriminator, out var type)
         && type.ValueEquals(wanted);
 
     private static bool IsDerived(string key) =>
@@ -170,13 +174,13 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     {
         if (key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
         {
-            _state.PutBytes(key, value);
+            State.PutBytes(key, value);
             return;
         }
 
-        var record = new GrainRecord(_state.FindBytes(key));
+        var record = new GrainRecord(State.FindBytes(key));
         record.Set(member, value);
-        record.Save(_state, key);
+        record.Save(State, key);
     }
 
     /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
@@ -186,25 +190,23 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var json = StoredForm.ToJson(value);
         if (json.AsSpan().SequenceEqual("null"u8))
             throw new InvalidDataException("Its json is null.");
-        if (kind is not null && Array.Exists(_features, feature => feature.TryImport(this, kind, key, value)))
-            return;
         if (Begins(ClientDirectory.ById))
         {
             UnapprovedRoles.UnionWith(
-                new ClientDirectory(_state, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain)
+                new ClientDirectory(State, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain)
             );
             Clients++;
         }
         else if (Begins(ClientDirectory.Former))
-            _state.Put(key, ServiceJson.Decode<string>(json));
+            State.Put(key, ServiceJson.Decode<string>(json));
         else if (Begins(Subscriptions.ByGrain) && Subscriptions.Parse(key) is var (grain, stream))
-            new Subscriptions(_state).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
+            new Subscriptions(State).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
         else if (
             Begins(Reminders.ByTime)
             && IsOfType(value, "reminder")
             && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder
         )
-            new Reminders(_state).Set(
+            new Reminders(State).Set(
                 reminder.IsValid
                     ? reminder
                     : throw new InvalidDataException("The reminder's name or times are out of range.")
@@ -213,8 +215,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             throw new InvalidDataException(
                 "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
             );
-        else if (Begins(EventSegments.Prefix) && json is [(byte)'[', ..])
-            LeftOut += JsonElement.Parse(json).GetArrayLength();
         else if (kind?.Import == OnImport.LeaveOut)
             LeftOut++;
         else
@@ -223,7 +223,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     private string? FindProblem(StoredStateCheck check, GrainPath path)
     {
-        var bytes = _state.FindBytes($"{path}")!.Value;
+        var bytes = State.FindBytes($"{path}")!.Value;
         if (
             MessagePackCode.ToMessagePackType(bytes.Span[0]) != MessagePackType.Map
             || new GrainRecord(bytes) is not { Members.Count: > 0 } record
@@ -238,7 +238,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             if (
                 header
                     is not { Id: > 0 and <= WireLimits.MaxNumber, Count: > 0, Head: >= 0 and <= WireLimits.MaxNumber }
-                || _state.Keys(header.PrefixIn(path, member[..^1])).Count() != header.Count
+                || State.Keys(header.PrefixIn(path, member[..^1])).Count() != header.Count
             )
                 return $"'{member}' must be [id, count, 0], with the id and the number of its entries.";
             // New collections take their ids from the store's revision counter. Advance it, so that this id is not
@@ -254,7 +254,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (entry is not { Grain: var owner, Collection: { } name, IsClearing: false })
             return "it is not the key of an entry of a collection.";
         return
-            new GrainRecord(_state.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
+            new GrainRecord(State.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
             && CollectionHeader.Parse(stored) is var header
             && header.Id == entry.CollectionId
             ? check.FindLoss(owner, name, header, entry.Text, bytes)

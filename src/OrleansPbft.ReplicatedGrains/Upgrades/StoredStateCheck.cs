@@ -25,8 +25,6 @@ internal sealed class StoredStateCheck(
     /// <summary>A smaller value is not written back by the check, because that would double the check's time.</summary>
     private const int MinRewrittenBytes = 4 << 10;
 
-    private readonly ValueReader _reader = new(transaction, IsExact: true) { Missing = missing, CheckEnum = checkEnum };
-
     // A quarter of a call's limit is left for the call's own changes and its result.
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
@@ -37,6 +35,8 @@ internal sealed class StoredStateCheck(
     public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
 
     public GrainTransaction Transaction => transaction;
+
+    public ValueReader Reader { get; } = new(transaction, IsExact: true) { Missing = missing, CheckEnum = checkEnum };
 
     public ServiceState State => transaction.State;
 
@@ -111,19 +111,6 @@ internal sealed class StoredStateCheck(
         {
             if (check.FindLoss(path, subscription) is { } loss)
                 losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
-        }
-
-        foreach (var log in EventLog.PublishersIn(values).Except([EventLog.Observers, EventLog.Changes]))
-        {
-            foreach (var published in new EventLog(values, log).All)
-            {
-                if (
-                    classes.Find(published.Publisher ?? log) is { } grain
-                    && !losses.ContainsKey(grain.Name)
-                    && check.FindLoss(grain, published) is { } loss
-                )
-                    losses.Add(grain.Name, loss);
-            }
         }
 
         return [.. losses.Values];
@@ -229,7 +216,7 @@ internal sealed class StoredStateCheck(
         if (work is OutboxCallback callback)
             ReadAnswers(grain, callback.Name, callback.Answers);
         if (work is StreamItem { Error: null } item && TypeOf(grain, item) is { } type)
-            _reader.ReadPayload(grain.Codecs.Of(type), item.Item, "its item");
+            Reader.ReadPayload(grain.Codecs.Of(type), item.Item, "its item");
 
         if (work is OutboxCallback or StreamItem)
             return null;
@@ -237,7 +224,7 @@ internal sealed class StoredStateCheck(
             return grain.Type.IsAssignableTo(typeof(IRemindable))
                 ? null
                 : $"its class no longer implements {nameof(IRemindable)}.";
-        grain.Get(call.Name).Method.ReadArguments(call.Args, _reader);
+        grain.Get(call.Name).Method.ReadArguments(call.Args, Reader);
         return null;
     }
 
@@ -251,7 +238,7 @@ internal sealed class StoredStateCheck(
     {
         ReadAnswers(grain, request.Callback, request.Answers);
         return grain.KnownTypes.Find(request) is { } type
-            ? Passes(_reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"))
+            ? Passes(Reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"))
             : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
     }
 
@@ -259,7 +246,7 @@ internal sealed class StoredStateCheck(
     {
         var codec = OutboxStore.CallbackOf(grain, callback).Answer;
         foreach (var answer in answers.Where(static answer => answer.Error is null))
-            _reader.ReadPayload(codec, answer.Value, "its answer");
+            Reader.ReadPayload(codec, answer.Value, "its answer");
     }
 
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
@@ -295,43 +282,6 @@ internal sealed class StoredStateCheck(
             );
     }
 
-    /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
-    private string? FindLoss(GrainClass grain, StoredEvent published)
-    {
-        if (grain.RetiresEvent(published.Name))
-            return null;
-        var kind = published.Publisher is null ? "event" : "stream item";
-        var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
-        if (grain.KnownTypes.Find(published) is not { } type)
-        {
-            if (published.Class is { } name)
-                return $"{grain.Name} has kept {kind}s of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
-            // An event of a .NET type or an anonymous type cannot be found by its name. Nor can an item
-            // that 1.0.0-rc.1 has exported.
-            return
-                published.Namespace?.Split('.')[0] == "System"
-                || published.Name.Contains('<', StringComparison.Ordinal)
-                || published.Publisher is not null
-                ? null
-                : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
-        }
-
-        try
-        {
-            return Passes(
-                _reader.ReadPayload(
-                    grain.Codecs.Of(type),
-                    published.Data,
-                    $"{grain.Name} has a kept {kind} {published.Name} that"
-                )
-            );
-        }
-        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
-        {
-            return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}.";
-        }
-    }
-
     private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
     {
         var rewriteBytes = 0;
@@ -347,7 +297,7 @@ internal sealed class StoredStateCheck(
     private object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, string name, ref int rewriteBytes)
     {
         var what = $"its {name.TrimStart('$')}";
-        var value = _reader.ReadStored(codec, bytes, ValueUse.State, what);
+        var value = Reader.ReadStored(codec, bytes, ValueUse.State, what);
         if (bytes.Length < MinRewrittenBytes)
             return value;
         var (encoder, delta) = (new ValueDelta(bytes), new ArrayBufferWriter<byte>());

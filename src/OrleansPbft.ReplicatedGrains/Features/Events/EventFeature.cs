@@ -1,3 +1,6 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -5,6 +8,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Appends to the <see cref="EventLog"/>s, and answers their subscribers.</summary>
 internal sealed class EventFeature : CallFeature
 {
+    private readonly SortedSet<string> _importedLogs = new(StringComparer.Ordinal);
+
     public override RowKind[] Rows =>
         [
             new(EventSegments.Prefix, OnImport.LeaveOut),
@@ -12,4 +17,172 @@ internal sealed class EventFeature : CallFeature
             new(EventLog.MarkerPrefix, OnImport.Rebuild),
             new(EventLog.IndexPrefix, OnImport.Rebuild),
         ];
+
+    public static void Publish(GrainActivation publisher, object @event)
+    {
+        var type = @event.GetType();
+        var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
+        publisher.Transaction.UseSchema(publisher.Class, MessageSlot.OfEvent(type));
+        var published = new StoredEvent(
+            default,
+            default,
+            publisher.Path.Key,
+            GrainEvent.NameOf(type),
+            data,
+            GrainEvent.NamespaceOf(type)
+        )
+        {
+            Class = KnownTypes.NameIfGeneric(type),
+        };
+        var position = Append(publisher.Transaction, publisher.Path.Name, published);
+        publisher.History?.OnPublished(new(position.Index, published.Name, published.Namespace, data));
+    }
+
+    /// <summary>
+    /// Appends an event to the named log of events that clients read. The event gets the agreed time and the next
+    /// position in the order of all events. Returns that position.
+    /// </summary>
+    public static EventPosition Append(GrainTransaction transaction, string log, StoredEvent @event)
+    {
+        transaction.RequireWriter("publish an event, or call an observer");
+        transaction.Budget.Charge(GrainPrices.StepsPerRecord);
+        @event = @event with
+        {
+            Position = transaction.Ordered.NextPosition(),
+            Time = transaction.Timestamp.Microseconds,
+        };
+        new EventLog(transaction.State, log).Append(@event, transaction.Ordered.Topics);
+        return @event.Position;
+    }
+
+    /// <summary>Returns the log that a call of a subscriber names, and the key that it selects; null for other calls.</summary>
+    public static (string Log, string? Key)? SourceOf(BuiltInCall call) =>
+        call.Name is nameof(GrainCall.ReadEvents) or nameof(GrainCall.WaitForEvents) or nameof(GrainCall.LatestEvent)
+            ? (call.Required<string>(0), call.Argument<string?>(1))
+            : null;
+
+    /// <summary>Answers a subscriber that may read the events of this key, or of all keys if it is null.</summary>
+    public static byte[] Answer(BuiltInCall call, string name, string? key)
+    {
+        var log = new EventLog(call.Transaction.State, name);
+        if (call.Name == nameof(GrainCall.ReadEvents))
+            return ServiceJson.Encode(Read(call, log, key));
+        if (call.Name == nameof(GrainCall.LatestEvent))
+            return ServiceJson.Encode(log.LatestOf(key));
+        if (log.IsAtEnd(key, call.Argument<EventPosition>(2)))
+            call.Transaction.Call!.Awaited = log.TopicsOf(key);
+        return ServiceJson.Encode<object?>(null);
+    }
+
+    /// <remarks>The features that have logs of their own come earlier, and answer for those.</remarks>
+    public override byte[]? TryAnswer(BuiltInCall call)
+    {
+        if (SourceOf(call) is not var (_, key))
+            return null;
+        key = key is null ? null : call.Class.Interface.Normalize(key);
+        return Answer(call, call.RequireReadable(call.Class, GrainData.Events, key).Name, key);
+    }
+
+    public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
+        rows.Follow(EventLog.PredictMarkers(grain.Name)) is { } markers
+            ? paths.Select(path => new PredictedRow(markers + path.Key))
+            : [];
+
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var log in EventLog.PublishersIn(check.State))
+        {
+            // In a log that belongs to no class, either all events name their publisher, or none has a class.
+            foreach (
+                var published in new EventLog(check.State, log).All.TakeWhile(next =>
+                    (next.Publisher ?? log) is not ['~', ..]
+                )
+            )
+            {
+                if (
+                    check.Classes.Find(published.Publisher ?? log) is { } grain
+                    && !check.Losses.ContainsKey(grain.Name)
+                    && FindLoss(check, grain, published) is { } loss
+                )
+                    check.Losses.Add(grain.Name, loss);
+            }
+        }
+    }
+
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix == EventLog.HeaderPrefix)
+            _importedLogs.Add(key[kind.Prefix.Length..]);
+        if (kind.Prefix != EventSegments.Prefix || StoredForm.ToJson(value) is not ([(byte)'[', ..] and var events))
+            return false;
+        import.LeftOut += JsonElement.Parse(events).GetArrayLength();
+        return true;
+    }
+
+    /// <remarks>An empty log would accept the default position, although its events were left out.</remarks>
+    public override void EndWriting(GrainImport import)
+    {
+        foreach (var log in _importedLogs)
+            new EventLog(import.State, log).Expire(import.Start);
+    }
+
+    private static EventPage Read(BuiltInCall call, EventLog log, string? key)
+    {
+        var transaction = call.Transaction;
+        var page = log.Read(key, call.Argument<EventPosition?>(2), transaction.Call!.Runner.Options.MaxResultDataBytes);
+        // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
+        var readable = page
+            .Events.TakeWhile(published =>
+                published.Publisher is null
+                || transaction.Caller is null
+                || transaction
+                    .Classes.Find(published.Publisher)
+                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
+            )
+            .ToArray();
+        if (readable.Length == page.Events.Count)
+            return page;
+        if (readable is [.., var last])
+            return new(readable, last.Position, HasMore: true, IsExpired: false);
+        var token = StreamPath.TokenOf(page.Events[0].Position);
+        throw new UnauthorizedAccessException(
+            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
+        );
+    }
+
+    /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
+    private static string? FindLoss(StoredStateCheck check, GrainClass grain, StoredEvent published)
+    {
+        if (grain.RetiresEvent(published.Name))
+            return null;
+        var kind = published.Publisher is null ? "event" : "stream item";
+        var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
+        if (published.FindType(grain.KnownTypes) is not { } type)
+        {
+            if (published.Class is { } name)
+                return $"{grain.Name} has kept {kind}s of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
+            // An event of a .NET type or an anonymous type cannot be found by its name. Nor can an item
+            // that 1.0.0-rc.1 has exported.
+            return
+                published.Namespace?.Split('.')[0] == "System"
+                || published.Name.Contains('<', StringComparison.Ordinal)
+                || published.Publisher is not null
+                ? null
+                : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
+        }
+
+        try
+        {
+            check.Reader.ReadPayload(
+                grain.Codecs.Of(type),
+                published.Data,
+                $"{grain.Name} has a kept {kind} {published.Name} that"
+            );
+            return null;
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}.";
+        }
+    }
 }

@@ -34,6 +34,9 @@ internal sealed record StoredEvent(
     /// <summary>Counts the events that <see cref="Previous"/> links, from 1. It is 0 in a log that is not read by key.</summary>
     public long Number { get; init; }
 
+    /// <summary>Returns null if the class is gone, or is anonymous.</summary>
+    public Type? FindType(KnownTypes known) => Class is null ? known.Find(Name, Namespace) : known.Find(Class);
+
     /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
     public GrainEventDocument ToDocument()
     {
