@@ -228,7 +228,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
     /// </remarks>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
-    protected void EraseHistory() => Transaction.History.Erase(Activation);
+    protected void EraseHistory() => HistoryFeature.Erase(Activation.UseCall());
 
     /// <summary>
     /// Checks a role of the user on whose behalf <see cref="Caller"/> calls, or of the client itself if there is no

@@ -64,7 +64,7 @@ internal sealed class GrainOutcomeApplier(
     private long? NextDue =>
         _waiting.Keys.Except(Members.Names).Any()
             ? 0
-            : new[] { new Reminders(Values).FirstDue, new HistorySweeper(Values).FirstDue, CallIds.PollDue }
+            : new[] { new Reminders(Values).FirstDue, CallIds.PollDue }
                 .Concat(Features.Select(feature => feature.NextDue(Members)))
                 .Min();
 
@@ -137,10 +137,7 @@ internal sealed class GrainOutcomeApplier(
         // Finding the next due work takes several scans, so that is done once for the whole batch.
         if (_batchEffects.HasFlag(OperationEffects.Polled))
         {
-            var revision = Values.Revision;
-            new HistorySweeper(Values).Sweep(_lastCalledAt);
-            var hasRun =
-                hasSwept || Values.Revision != revision || _batchEffects.HasFlag(OperationEffects.RanScheduled);
+            var hasRun = hasSwept || _batchEffects.HasFlag(OperationEffects.RanScheduled);
             store.Purge();
             clock?.OnPolled(NextDue, hasRun);
         }

@@ -21,6 +21,9 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     /// <summary>The class that the first argument names.</summary>
     public GrainClass Class => transaction.Classes.Get(Required<string>(0));
 
+    /// <summary>The grain that the first two arguments name.</summary>
+    public GrainPath Path => new(Class.Name, Class.Interface.Normalize(Required<string>(1)));
+
     /// <summary>False in a read that is not ordered, and in a signed call.</summary>
     public bool MayWrite => transaction is { Kind: InvocationKind.Ordered, Relay: null };
 
@@ -38,11 +41,10 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                 )
             ),
             nameof(GrainCall.Exists) => Write(
-                transaction.State.Contains(PathIn(RequireReadable(GrainData.Keys, hasKey: true)).ToString())
+                transaction.State.Contains($"{RequireReadable(GrainData.Keys, hasKey: true).Name}/{Path.Key}")
             ),
             nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
-            nameof(GrainCall.ReadHistory) => HistoryJson.Encode(ReadHistory()),
             nameof(GrainCall.ReadChanges) => AskFeed(feed => feed.ReadChanges(Argument<EventPosition?>(2))),
             nameof(GrainCall.ScanValues) => AskFeed(feed => feed.Scan(Required<string>(2))),
             nameof(GrainCall.ReadValue) => ReadValue(),
@@ -57,6 +59,9 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                     Required<MemberAnswer>(1),
                     Required<byte[]>(2)
                 )
+            ),
+            nameof(GrainCall.ReadHistory) when Required<string>(0) == RoleCalls.HistorySubject => HistoryJson.Encode(
+                _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2))
             ),
             nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
             nameof(GrainCall.CheckSigner) => Write(_roles.CheckSigner(Required<string>(0))),
@@ -102,10 +107,8 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     private OperationRejectedException Malformed(int index) =>
         new($"Argument {index + 1} of {call.Call} is missing or malformed.");
 
-    private GrainPath PathIn(GrainClass grain) => new(grain.Name, grain.Interface.Normalize(Required<string>(1)));
-
-    private GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
-        RequireReadable(Class, data, hasKey ? PathIn(Class).Key : null);
+    public GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
+        RequireReadable(Class, data, hasKey ? Path.Key : null);
 
     public GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
         transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
@@ -131,7 +134,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         var query = Required<EntryQuery>(2);
         if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
             RequireReadable(GrainData.Events, hasKey: true);
-        return new CollectionReader(transaction, grain, PathIn(grain), query).Read();
+        return new CollectionReader(transaction, grain, Path, query).Read();
     }
 
     private FeedQuery OpenFeed()
@@ -159,21 +162,13 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         );
     }
 
-    private GrainHistoryPage ReadHistory()
-    {
-        if (Required<string>(0) == RoleCalls.HistorySubject)
-            return _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2));
-        var grain = RequireReadable(GrainData.History, hasKey: true);
-        return transaction.History.Read(grain, PathIn(grain), Required<HistoryQuery>(2));
-    }
-
     /// <summary>
     /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
     /// count of each collection. Returns a JSON null if the grain has neither a record nor waiting work.
     /// </summary>
     private byte[] GetState(GrainClass grain)
     {
-        var path = PathIn(grain);
+        var path = Path;
         var stored = transaction.State.FindBytes(path.ToString());
         var work = new Reminders(transaction.State).FindWorkOf(path);
         return stored is null && work is null

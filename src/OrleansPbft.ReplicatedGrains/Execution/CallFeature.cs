@@ -1,3 +1,4 @@
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -9,8 +10,14 @@ internal abstract class CallFeature
     /// <summary>The kinds of rows that the feature owns.</summary>
     public abstract RowKind[] Rows { get; }
 
+    /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
+    public virtual void OnLoaded(GrainActivation grain) { }
+
     /// <summary>A grain call has returned, and its grain was saved. The call's savepoint covers what this writes.</summary>
     public virtual void OnSaved(GrainActivation grain, Invocation call) { }
+
+    /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
+    public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
 
     /// <summary>Returns the result of one of the feature's built-in calls; null for other calls.</summary>
     public virtual byte[]? TryAnswer(BuiltInCall call) => null;
@@ -26,4 +33,7 @@ internal abstract class CallFeature
 
     /// <summary>An import has written all rows.</summary>
     public virtual void EndWriting(GrainImport import) { }
+
+    /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
+    public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;
 }

@@ -79,7 +79,6 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             grain.Save();
             foreach (var feature in transaction.Features)
                 feature.OnSaved(grain, call);
-            grain.History?.Append(call);
         }
         catch (Exception problem)
         {
@@ -208,7 +207,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         }
 
         _reentered.Add(grain);
-        grain.History?.OnReentered(call);
+        if (!call.IsReadOnly && grain.Reentries?.Contains(call.MethodName) != true)
+            grain.Reentries = [.. grain.Reentries ?? [], call.MethodName];
         return call.Grain = grain;
     }
 

@@ -12,6 +12,7 @@ internal sealed class GrainActivation
     private readonly string _recordKey;
     private readonly IGrainStorage[] _facets;
     private readonly object?[] _injected; // the constructor's arguments
+    private object[] _components = [];
     private ValueSnapshot? _loadedFields; // for the first TryRead
     private bool _isDeactivated;
     private bool _isDeleted;
@@ -35,7 +36,8 @@ internal sealed class GrainActivation
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = isBlank || Record.Members.Count > 0;
-        History = grain.History is null || transaction.Call is null ? null : new(this);
+        foreach (var feature in transaction.Features)
+            feature.OnLoaded(this);
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
         _injected = grain.Constructor.Resolve(this);
         Instance = Construct();
@@ -57,8 +59,8 @@ internal sealed class GrainActivation
 
     public ReplicatedGrain Instance { get; }
 
-    /// <summary>Null if the class keeps no history.</summary>
-    public HistoryRecorder? History { get; }
+    /// <summary>The methods that have entered the grain again while its call was running, and may have changed it.</summary>
+    public string[]? Reentries { get; set; }
 
     public bool IsDeleted => _isDeleted;
 
@@ -106,6 +108,12 @@ internal sealed class GrainActivation
     /// <see cref="ReplicatedGrain"/> gets its activation in this way.
     /// </summary>
     public static GrainActivation? TakeConstructing() => Interlocked.Exchange(ref _constructing, null);
+
+    /// <summary>Attaches a feature's object to this activation.</summary>
+    public void AddComponent(object component) => _components = [.. _components, component];
+
+    public T? GetComponent<T>()
+        where T : class => Array.Find(_components, static component => component is T) as T;
 
     public GrainActivation RequireOpen() => IsOpen ? this : throw GrainTransaction.CallEnded();
 

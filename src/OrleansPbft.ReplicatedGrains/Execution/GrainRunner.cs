@@ -21,7 +21,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
     private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
-    private HistoryPeriods? _periods; // of this snapshot
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _hasCurrentIndexes; // likewise for the catalog of indexes
@@ -52,8 +51,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>The open snapshot, with the writes of the calls so far.</summary>
     public ServiceState State => field ??= new(_store, GrainMeter.ChargeLoaded);
 
-    public HistoryPeriods Periods => _periods ??= new(State, classes);
-
     private SchemaStore Schemas => field ??= new(State, classes);
 
     public void Open(StateTable snapshot)
@@ -63,7 +60,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _mayHaveOutdatedSchemas |= Settings.Restores != restores;
         _isFirstCall = true;
         Features = GrainFeatures.ForCalls();
-        _periods = null;
         _recorded.Clear();
         _hasCurrentSchemas = false;
         _hasCurrentIndexes = false;
@@ -375,7 +371,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             new ChangeFeed(State, classes).FollowClasses(ordered);
             var cost = State.Cost;
-            Periods.Save(State);
+            new HistoryPeriods(State, classes).Save(State);
             call.WaiveCostSince(cost);
         }
 
@@ -391,12 +387,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
         )
         {
-            HistoryLimits.Abridge(
-                State,
-                tried.Changes,
-                tried.Outcome.Length - options.MaxOutcomeBytes,
-                onlyRemovals: !call.WasAccepted
-            );
+            foreach (var feature in Features)
+                feature.Abridge(call, tried.Changes, tried.Outcome.Length - options.MaxOutcomeBytes);
             tried = Encode(call, result);
         }
 

@@ -116,11 +116,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
     public ScheduledWork? Work { get; private set; }
 
-    public TransactionHistory History => new(this);
-
-    /// <summary>The bytes that entries of histories have taken so far, including those that were rolled back.</summary>
-    public long HistoryBytes { get; set; }
-
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
     {

@@ -8,10 +8,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Next">Gives the key that follows from the row's value; null if none does.</param>
 internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byte>, string>? Next = null);
 
-/// <summary>Tells the <see cref="Prefetcher"/> the rows of the calls' ids, grains, events, histories and indexes.</summary>
+/// <summary>Tells the <see cref="Prefetcher"/> the rows of the calls' ids and grains, and those that the features predict.</summary>
 /// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>
 internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
 {
+    private readonly CallFeature[] _features = GrainFeatures.ForCalls();
+
     public GrainClasses Classes => classes;
 
     /// <inheritdoc cref="IPrefetchedService.PredictKeys"/>
@@ -47,17 +49,10 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
         yield return rows.Select(Follow).OfType<string>().Select(Encoding.UTF8.GetBytes);
     }
 
-    private IEnumerable<PredictedRow> RowsOf(GrainClass grain, GrainPath[] paths)
-    {
-        foreach (var row in GrainFeatures.ForCalls().SelectMany(feature => feature.Predict(this, grain, paths)))
-            yield return row;
-        foreach (var path in paths)
-        {
-            yield return new(path.ToString());
-            if (grain.History is not null)
-                yield return HistoryStore.Predict(path);
-        }
-    }
+    private IEnumerable<PredictedRow> RowsOf(GrainClass grain, GrainPath[] paths) =>
+        paths
+            .Select(static path => new PredictedRow(path.ToString()))
+            .Concat(_features.SelectMany(feature => feature.Predict(this, grain, paths)));
 
     /// <summary>Returns the key that follows from a row, if that row is cached.</summary>
     public string? Follow(PredictedRow row)

@@ -203,7 +203,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         else
             _clients.Set(client, after);
         if (transaction.State.Revision != revision)
-            transaction.History.Append(
+            HistoryFeature.Append(
+                transaction,
                 new(HistorySubject, domain?.Name ?? NoDomain),
                 method,
                 [.. Describe(before, _clients.FindStored(client))]

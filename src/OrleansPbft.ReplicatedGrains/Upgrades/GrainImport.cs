@@ -122,8 +122,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (entry.KeySpan is [OrderedStore.HiddenMark, ..] or [ServiceState.FurtherPart, ..])
             return;
         var key = Missing.Key = KeyOf(entry);
-        if (key == HistoryPeriods.Key)
-            new HistoryPeriods(State, classes).Save(State);
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
         var problem =
@@ -132,8 +130,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
             && Subscriptions.Parse(key) is var (grain, stream)
                 ? check.FindLoss(grain, new Subscriptions(State).Find(stream, grain)!)
-            : key.StartsWith(HistoryStore.Prefix, StringComparison.Ordinal) && State.Contains(key)
-                ? new HistoryStore(State, GrainPath.OfPrefix(key[HistoryStore.Prefix.Length..])).CompleteImport(key)
             : !key.StartsWith('~')
                 ? FindProblem(
                     check,
@@ -144,6 +140,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 )
             : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
                 ? FindProblem(check, FeedLocation.Parse(key), bytes)
+            : GrainFeatures.KindOf(key) is { } kind
+                ? _features
+                    .Select(feature => feature.CheckImported(check, kind, key))
+                    .FirstOrDefault(static found => found is not null)
             : null;
         if (problem is not null)
             throw new InvalidDataException($"{key} cannot be read: {problem}");

@@ -5,6 +5,12 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
+/// <summary>A component of an activation that is told of the events which its grain publishes.</summary>
+internal interface IEventRecorder
+{
+    void OnPublished(StoredEvent published, EventPosition position);
+}
+
 /// <summary>Appends to the <see cref="EventLog"/>s, and answers their subscribers.</summary>
 internal sealed class EventFeature : CallFeature
 {
@@ -35,7 +41,7 @@ internal sealed class EventFeature : CallFeature
             Class = KnownTypes.NameIfGeneric(type),
         };
         var position = Append(publisher.Transaction, publisher.Path.Name, published);
-        publisher.History?.OnPublished(new(position.Index, published.Name, published.Namespace, data));
+        publisher.GetComponent<IEventRecorder>()?.OnPublished(published, position);
     }
 
     /// <summary>

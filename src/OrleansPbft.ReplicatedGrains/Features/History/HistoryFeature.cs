@@ -1,3 +1,5 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -5,6 +7,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Writes and reads the histories of grains (ADR 0078).</summary>
 internal sealed class HistoryFeature : CallFeature
 {
+    private static readonly (HistoryParts Part, GrainData Right)[] Rights =
+    [
+        (HistoryParts.Values, GrainData.State),
+        (HistoryParts.Events, GrainData.Events),
+    ];
+
+    private HistoryPeriods? _periods;
+    private (GrainTransaction? Transaction, long Bytes) _written; // by entries, including those that were rolled back
+
     public override RowKind[] Rows =>
         [
             new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
@@ -12,4 +23,129 @@ internal sealed class HistoryFeature : CallFeature
             new(HistorySweeper.Erasures, OnImport.Rebuild, InQuota.Deletion),
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
         ];
+
+    /// <summary>Appends to the history of a built-in subject. Nothing erases such a history, and it never expires.</summary>
+    public static void Append(
+        GrainTransaction transaction,
+        GrainPath subject,
+        string method,
+        params StoredChange[] changes
+    ) => new HistoryStore(transaction.State, subject).Append(CreateEntry(transaction, method, changes));
+
+    /// <summary>Makes an entry with the transaction's time, cause and caller. The client that polled for scheduled work is no caller.</summary>
+    public static StoredEntry CreateEntry(GrainTransaction transaction, string method, StoredChange[] changes)
+    {
+        var context = transaction.Ordered.Context;
+        var (cause, source) = transaction.Work switch
+        {
+            null => (HistoryCause.Call, null),
+            Reminder reminder => (HistoryCause.Reminder, reminder.Name),
+            StreamItem item => (HistoryCause.StreamItem, item.Name),
+            OutboxCallback callback => (HistoryCause.OutboxCallback, $"{callback.Id}"),
+            _ => (HistoryCause.OneWayCall, null),
+        };
+        HistoryCaller? caller =
+            transaction.Caller is { } client ? new($"{client}", transaction.ClientInfo?.Name, transaction.User?.Name)
+            : transaction.Work is OneWayCall { Caller: { } revoked } ? new(revoked.Client, User: revoked.User?.Name)
+            : null;
+        if (caller is not null && transaction.Relay is { } relay)
+            caller = caller with { Relay = $"{relay}", RelayName = transaction.Clients.FindStored(relay)?.Name };
+        var notes = caller is not null && transaction.Caller is null ? HistoryNotes.CallerRevoked : HistoryNotes.None;
+        return new(
+            context.Timestamp.Microseconds,
+            transaction.Call!.Runner.Settings.Cluster,
+            context.Sequence.Value,
+            context.Position,
+            method,
+            cause,
+            source,
+            caller,
+            notes,
+            changes,
+            Events: []
+        );
+    }
+
+    /// <summary>Erases a grain's entries and events. The cost does not depend on their number.</summary>
+    public static void Erase(GrainActivation grain)
+    {
+        var transaction = grain.Transaction;
+        grain.RequireWriter("erase its history");
+        GrainMeter.Charge((2 * GrainPrices.StepsPerRecord) + grain.Path.Key.Length);
+        transaction.Ordered.Effects |= OperationEffects.Scheduled;
+        var hadEntries = new HistoryStore(transaction.State, grain.Path).Erase();
+        new EventLog(transaction.State, grain.Path.Name).Erase(grain.Path.Key);
+        grain.GetComponent<HistoryRecorder>()?.OnErased(hadEntries);
+    }
+
+    public int PeriodOf(GrainTransaction transaction, GrainClass grain) =>
+        (_periods ??= new(transaction.State, transaction.Classes)).Of(grain);
+
+    /// <summary>Charges for the bytes of an entry, once the entries of its transaction exceed what is free.</summary>
+    public void Charge(GrainTransaction transaction, long bytes)
+    {
+        _written = (transaction, bytes + (_written.Transaction == transaction ? _written.Bytes : 0));
+        if (_written.Bytes > GrainPrices.FreeHistoryBytes)
+            GrainMeter.Charge(bytes);
+    }
+
+    public override void OnLoaded(GrainActivation grain)
+    {
+        if (grain.Class.History is not null)
+            grain.AddComponent(new HistoryRecorder(grain, this));
+    }
+
+    public override void OnSaved(GrainActivation grain, Invocation call) =>
+        grain.GetComponent<HistoryRecorder>()?.Append(call);
+
+    public override void Abridge(RunningCall call, RowChange[] changes, int excessBytes) =>
+        HistoryLimits.Abridge(call.State, changes, excessBytes, onlyRemovals: !call.WasAccepted);
+
+    public override byte[]? TryAnswer(BuiltInCall call) =>
+        call.Name == nameof(GrainCall.ReadHistory) ? HistoryJson.Encode(Read(call)) : null;
+
+    public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
+        grain.History is null ? [] : paths.Select(HistoryStore.Predict);
+
+    public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
+    {
+        if (key == HistoryPeriods.Key)
+            new HistoryPeriods(check.State, check.Classes).Save(check.State);
+        return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
+            ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(key)
+            : null;
+    }
+
+    /// <summary>Reads a page, with the parts that the caller may see.</summary>
+    private GrainHistoryPage Read(BuiltInCall call)
+    {
+        var grain = call.RequireReadable(GrainData.History, hasKey: true);
+        var (transaction, path, query) = (call.Transaction, call.Path, call.Required<HistoryQuery>(2));
+        var parts = query.Parts ?? HistoryParts.All;
+        foreach (var (part, right) in Rights)
+        {
+            if (
+                parts.HasFlag(part)
+                && transaction.Caller is { } caller
+                && !grain.AllowsRead(right, transaction.CallerInfo, path.Key)
+            )
+                parts &= query.Parts is null
+                    ? ~part
+                    : throw new UnauthorizedAccessException(
+                        grain.DescribeRefusal(right, path.Key, transaction.DescribeReader(caller))
+                    );
+        }
+
+        var store = new HistoryStore(transaction.State, path);
+        var header = store.Header;
+        if (header.Last == 0 && grain.History is null)
+            throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
+        return store.Read(query with { Parts = parts }) with
+        {
+            EndsWithGap =
+                header.Last == 0
+                    ? transaction.State.Contains(path.ToString())
+                    : header.Period != PeriodOf(transaction, grain),
+        };
+    }
 }

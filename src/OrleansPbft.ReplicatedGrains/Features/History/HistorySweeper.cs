@@ -12,9 +12,9 @@ internal sealed record EventErasure(EventPosition After, EventPosition Through);
 /// <summary>Overwrites erased events and deletes expired entries, which is more work than one call can do.</summary>
 /// <remarks>
 /// The work waits in rows that are sorted by their due time, which is 0 for an <see cref="EventErasure"/>. Like
-/// <see cref="OrderedStore.Purge"/>, a sweep runs after a batch with a poll, and must not depend on any grain class.
+/// <see cref="OrderedStore.Purge"/>, a sweep runs only after a batch with a poll.
 /// </remarks>
-internal sealed class HistorySweeper(ServiceState state)
+internal sealed class HistorySweeper(ServiceState state) : BatchFeature
 {
     public const string Prefix = "~history-due/";
     public const string Erasures = Prefix + "0000000000000000000/";
@@ -22,8 +22,7 @@ internal sealed class HistorySweeper(ServiceState state)
     /// <summary>Enough for about 400 small rows. It decides what a batch does, so it is frozen like <see cref="Work"/>.</summary>
     private const int SweepBytes = 512 << 10;
 
-    /// <summary>When the next work is due, in microseconds; null if there is none.</summary>
-    public long? FirstDue => FindFirst()?.Due;
+    public override long? NextDue(MemberKeys members) => FindFirst()?.Due;
 
     public EventErasure? FindErasure(GrainPath grain) => state.Get<EventErasure>(Erasures + grain);
 
@@ -39,12 +38,16 @@ internal sealed class HistorySweeper(ServiceState state)
             state.PutBytes(KeyOf(to, subject), [0]);
     }
 
-    public void Sweep(Instant now)
+    public override OperationEffects EndBatch(OperationEffects effects, Instant now)
     {
+        if (!effects.HasFlag(OperationEffects.Polled))
+            return OperationEffects.None;
+        var revision = state.Revision;
         for (var budget = SweepBytes; budget > 0 && FindFirst() is var (due, grain) && due <= now.Microseconds; )
             budget =
                 (due == 0 ? Overwrite(grain, budget) : new HistoryStore(state, grain).Expire(now, budget))
                 - Work.SeekBytes;
+        return state.Revision == revision ? OperationEffects.None : OperationEffects.RanScheduled;
     }
 
     private static string KeyOf(long due, GrainPath grain) =>
