@@ -11,7 +11,7 @@ namespace OrleansPbft.Projections;
 /// <param name="Refusal">If not null, the table stays as it is, and the change is set aside for this reason.</param>
 internal sealed record MappedChange(
     Mapping Mapping,
-    FeedLocation Location,
+    ValueLocation Location,
     Guid Id,
     ProjectedRow? Row,
     string? Refusal
@@ -124,7 +124,7 @@ internal sealed class Mapping<TRow>(string source, Codec codec, Func<string, obj
         var upsert = Upsert.For(database, RowType);
         List<ProjectedRow> written = [];
         List<Guid> deleted = [];
-        List<FeedLocation> cleared = [];
+        List<ValueLocation> cleared = [];
         foreach (var change in changes.Where(static change => change.Refusal is null))
         {
             if (change.Location.IsClearing)

@@ -88,10 +88,10 @@ internal sealed class ProjectionStore(
     }
 
     /// <summary>Lists some of the values whose rows have <see cref="RefusedRow.ShouldRetry"/>.</summary>
-    public async Task<List<(string Source, FeedLocation Location)>> ListRetriesAsync(CancellationToken stop)
+    public async Task<List<(string Source, ValueLocation Location)>> ListRetriesAsync(CancellationToken stop)
     {
         await using var database = await open(stop);
-        List<(string Source, FeedLocation Location)> retries = [];
+        List<(string Source, ValueLocation Location)> retries = [];
         foreach (var mapping in mappings)
         {
             var keys = await Refused(database, mapping)
@@ -100,7 +100,7 @@ internal sealed class ProjectionStore(
                 .Select(entry => entry.Location)
                 .Take(MaxRetriedAtOnce)
                 .ToListAsync(stop);
-            retries.AddRange(keys.Select(key => (mapping.Source, FeedLocation.Parse(FeedCursor.DecodeKey(key)))));
+            retries.AddRange(keys.Select(key => (mapping.Source, ValueLocation.Parse(FeedCursor.DecodeKey(key)))));
         }
 
         return retries;

@@ -227,7 +227,7 @@ public sealed class CallCostTests
     private static byte[][] ReadsWith(Features features, ServiceState state)
     {
         const string Grain = nameof(CostedAccount);
-        var feed = new EventLog(state, EventLog.Changes).Latest;
+        var feed = new EventLog(state, ChangeFeed.Log).Latest;
         (Features Feature, GrainCall Call)[] reads =
         [
             (Features.SecondClient, new(Grain, "1", nameof(ICostedAccount.GetBalance), [])),

@@ -91,7 +91,7 @@ public sealed class FrozenTests : IDisposable
         Read(GrainCall.ReadValue(sources[0], seen: null, "Cabinet/first", offset: 0, digest: null));
         var store = new OrderedStore();
         store.Restore(grains.State);
-        var changes = new EventLog(new(store), EventLog.Changes).After(default);
+        var changes = new EventLog(new(store), ChangeFeed.Log).After(default);
         Read(GrainCall.ReadChanges(sources, seen: null, changes.First().Position));
         ReadAndResume("Cabinet", key: null);
         ReadAndResume(EventLog.Streams + "exhibits", "first");

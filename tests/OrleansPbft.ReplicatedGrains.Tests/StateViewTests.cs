@@ -102,7 +102,7 @@ public sealed class StateViewTests
         const int MaxOverheadBytes = 10_000;
         var cache = new DecodedStateCache();
         var grainClass = _classes.Get("ProjectedGrain");
-        var source = new FeedSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
+        var source = new ValueSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
         var first = Read("a", 'x');
         var second = Read("b", 'x');
 
@@ -124,7 +124,7 @@ public sealed class StateViewTests
             };
             var value = new StateView(read, "Read").ToFeedCached(
                 source,
-                FeedLocation.Parse($"ProjectedGrain/{key}"),
+                ValueLocation.Parse($"ProjectedGrain/{key}"),
                 stored
             );
             return (value.Bytes!, budget.Steps);
@@ -137,7 +137,7 @@ public sealed class StateViewTests
         const string Key = "ProjectedGrain/a";
         var (cache, store) = (new DecodedStateCache(), new OrderedStore());
         var grainClass = _classes.Get("ProjectedGrain");
-        var source = new FeedSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
+        var source = new ValueSource(grainClass, grainClass.Facets.Single(static facet => !facet.IsCollection));
         var state = new ProjectedState { Label = new('x', 1_000_000) };
         var stored = ValueWriter.Encode(source.Codec, state, ValueUse.State, "The state");
         new ServiceState(store).PutBytes(Key, GrainRecord.Join([(source.Member, stored)]));
@@ -161,7 +161,7 @@ public sealed class StateViewTests
 
         ValuePart ReadSecond(FeedQuery feed) => feed.ReadFurtherPart(Key, FeedQuery.PageBytes, first.Digest!);
 
-        ValuePart Ask(FeedSource allowed, Func<FeedQuery, ValuePart> read, GrainOperation? operation = null)
+        ValuePart Ask(ValueSource allowed, Func<FeedQuery, ValuePart> read, GrainOperation? operation = null)
         {
             cache.BeginTransaction();
             using var transaction = new GrainTransaction(_classes, new(store), operation, caller: null, new())

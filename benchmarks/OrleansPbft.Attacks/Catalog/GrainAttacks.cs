@@ -174,8 +174,7 @@ internal static class GrainAttacks
                 GrainCall.WaitForEvents(nameof(ReadableGrain), key: null, new(int.MaxValue, 0, 0))
             )
             .OrderedAndRead(),
-        .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(EventLog.Changes))
-            .OrderedAndRead(),
+        .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(ChangeFeed.Log)).OrderedAndRead(),
         .. new OperationAttack(
             "Grains/ReadChanges",
             "full pages without a wanted change",
@@ -276,7 +275,7 @@ internal static class GrainAttacks
 
     private static async Task<OperationSource> PrepareChangesAsync(AttackedFederation federation)
     {
-        var latest = await federation.CallAsync(GrainCall.Service, GrainCall.LatestEvent(EventLog.Changes).Encode());
+        var latest = await federation.CallAsync(GrainCall.Service, GrainCall.LatestEvent(ChangeFeed.Log).Encode());
         await ChangeReadableGrainsAsync(federation, count: 5000);
         var operation = GrainCall.ReadChanges([], seen: null, ServiceJson.Decode<EventPosition>(latest)).Encode();
         return _ => operation;

@@ -45,9 +45,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
             ),
             nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
-            nameof(GrainCall.ReadChanges) => AskFeed(feed => feed.ReadChanges(Argument<EventPosition?>(2))),
-            nameof(GrainCall.ScanValues) => AskFeed(feed => feed.Scan(Required<string>(2))),
-            nameof(GrainCall.ReadValue) => ReadValue(),
             nameof(GrainCall.IsWaiting) => Write(
                 new OutboxStore(transaction.State).Find(Argument<Guid>(0))?.Waiting.Contains(Required<string>(1))
                     == true
@@ -104,7 +101,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
 
     public T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
 
-    private OperationRejectedException Malformed(int index) =>
+    public OperationRejectedException Malformed(int index) =>
         new($"Argument {index + 1} of {call.Call} is missing or malformed.");
 
     public GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
@@ -117,17 +114,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                 grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
             );
 
-    private byte[] AskFeed<T>(Func<FeedQuery, T> read)
-        where T : class => Write(OpenFeed().Answer(Argument<EventPosition?>(1), read));
-
-    private byte[] ReadValue()
-    {
-        var (key, offset) = (Required<string>(2), Argument<int>(3));
-        return Argument<string?>(4) is { } digest
-            ? Write(OpenFeed().ReadFurtherPart(key, offset, digest))
-            : AskFeed(feed => feed.ReadPart(key, offset));
-    }
-
     private EntryPageDocument ReadEntries()
     {
         var grain = RequireReadable(GrainData.State, hasKey: true);
@@ -135,31 +121,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
             RequireReadable(GrainData.Events, hasKey: true);
         return new CollectionReader(transaction, grain, Path, query).Read();
-    }
-
-    private FeedQuery OpenFeed()
-    {
-        // Without duplicates, the program limits the number of sources.
-        var sources = Required<string[]>(0)
-            .Distinct()
-            .Select(source => RequireSource(GrainPath.Parse(source ?? "") ?? throw Malformed(0)));
-        return new(transaction, [.. sources]);
-    }
-
-    private FeedSource RequireSource(GrainPath source)
-    {
-        var (name, member) = source;
-        var grain = RequireReadable(transaction.Classes.Get(name), GrainData.Changes, key: null);
-        var found = Array.Find(grain.Facets, facet => facet.Member == member);
-        var hasFields = grain.Fields.Members.Members is not [];
-        if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))
-            return new(grain, found);
-        var existing = grain
-            .Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'")
-            .Concat(hasFields ? ["its own fields, for MapFields"] : []);
-        throw new OperationRejectedException(
-            $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", existing)}."
-        );
     }
 
     /// <summary>

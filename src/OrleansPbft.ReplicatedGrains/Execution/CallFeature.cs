@@ -16,6 +16,13 @@ internal abstract class CallFeature
     /// <summary>A grain call has returned, and its grain was saved. The call's savepoint covers what this writes.</summary>
     public virtual void OnSaved(GrainActivation grain, Invocation call) { }
 
+    /// <summary>A transaction has succeeded so far. This is the last chance to charge it for <see cref="AfterCall"/>.</summary>
+    public virtual void Charge(RunningCall call) { }
+
+    /// <summary>A call or a read has returned. What this writes is part of the outcome, and is exempt from the quota.</summary>
+    /// <exception cref="OperationRejectedException">The call must fail.</exception>
+    public virtual void AfterCall(RunningCall call) { }
+
     /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
     public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
 

@@ -375,8 +375,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             call.WaiveCostSince(cost);
         }
 
-        if (call.UsesFedClass)
-            new ChangeFeed(State, classes).Record(ordered, call.Start);
+        foreach (var feature in Features)
+            feature.AfterCall(call);
         RecordSchemas(call, ordered);
         var tried =
             _mayHaveOutdatedSchemas && !_hasCurrentSchemas

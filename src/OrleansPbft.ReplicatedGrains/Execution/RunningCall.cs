@@ -41,9 +41,6 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>The classes that the call has loaded, and the messages that it has stored.</summary>
     public List<SchemaUse> SchemaUses { get; } = [];
 
-    /// <summary>False if the call has nothing for the <see cref="ChangeFeed"/>. Only a loaded grain changes its rows.</summary>
-    public bool UsesFedClass => SchemaUses.Exists(static use => use.Grain.IsFed);
-
     /// <summary>True for work that an earlier call has queued, and whose sender cannot react to a failure.</summary>
     public bool WasAccepted { get; set; }
 
@@ -85,8 +82,8 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         try
         {
             var result = run(transaction);
-            if (Ordered is not null && UsesFedClass)
-                new ChangeFeed(State, Classes).Charge(Start);
+            foreach (var feature in runner.Features)
+                feature.Charge(this);
             scope.ThrowIfEscaped();
             return result;
         }

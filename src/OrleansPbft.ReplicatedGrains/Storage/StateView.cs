@@ -21,6 +21,9 @@ internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null,
 /// <param name="call">The built-in call to blame if a constructor hangs.</param>
 internal sealed class StateView(GrainTransaction transaction, string call)
 {
+    /// <summary>A larger value is read in parts of this size.</summary>
+    public const int PartBytes = 56 << 10;
+
     private const int MaxProblemChars = 500;
 
     private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
@@ -60,7 +63,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     }
 
     /// <summary>Converts a grain's fields, a state or a collection entry. A failure is returned, and not thrown.</summary>
-    public FeedValue ToFeed(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
+    public FeedValue ToFeed(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         // Announcing a call takes longer than converting a small value, so a page announces each class only once.
         if (_announced.Add(source.Grain))
@@ -90,7 +93,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     /// Like <see cref="ToFeed"/>, and with the same charge, but keeps the conversion of a value that is so large that
     /// it is read in several parts.
     /// </summary>
-    public FeedValue ToFeedCached(FeedSource source, FeedLocation location, ReadOnlyMemory<byte> stored)
+    public FeedValue ToFeedCached(ValueSource source, ValueLocation location, ReadOnlyMemory<byte> stored)
     {
         var id = IdOf(source, location.Text);
         if (transaction.DecodedStates.Find(id, stored) is Conversion known && known.Members == transaction.Members)
@@ -101,7 +104,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         }
 
         var value = ToFeed(source, location.Grain, stored);
-        if (value.Bytes is not { Length: > FeedQuery.PageBytes } bytes)
+        if (value.Bytes is not { Length: > PartBytes } bytes)
             return value;
         value = value with { Digest = Digest.Of(bytes).ToHex() };
         transaction.DecodedStates.Add(id, stored, new Conversion(transaction.Members, value, _steps), bytes.Length);
@@ -112,18 +115,18 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     /// Returns what <see cref="ToFeedCached"/> has last kept for a key, which may be out of date; the default if
     /// nothing is kept.
     /// </summary>
-    public FeedValue FindLastConverted(FeedSource source, string key) =>
+    public FeedValue FindLastConverted(ValueSource source, string key) =>
         transaction.DecodedStates.FindUnchecked(IdOf(source, key)) is Conversion known ? known.Value : default;
 
     // The key in the replicated state includes the grain's key.
-    private static StateId IdOf(FeedSource source, string key) => new(new(source.Grain.Name, ""), source.Member, key);
+    private static StateId IdOf(ValueSource source, string key) => new(new(source.Grain.Name, ""), source.Member, key);
 
     private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
         StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
 
     private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, GrainPrices.MaxViewSteps));
 
-    private byte[] Convert(FeedSource source, GrainPath path, ReadOnlyMemory<byte> stored)
+    private byte[] Convert(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
         var what = new ValueName("The state", path);
         var reading = new CallBudget();

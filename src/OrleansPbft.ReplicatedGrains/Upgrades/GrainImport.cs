@@ -139,7 +139,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                         )
                 )
             : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
-                ? FindProblem(check, FeedLocation.Parse(key), bytes)
+                ? FindProblem(check, ValueLocation.Parse(key), bytes)
             : GrainFeatures.KindOf(key) is { } kind
                 ? _features
                     .Select(feature => feature.CheckImported(check, kind, key))
@@ -249,7 +249,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         return check.FindLoss(path, record, readsEntries: false);
     }
 
-    private string? FindProblem(StoredStateCheck check, FeedLocation entry, ReadOnlyMemory<byte> bytes)
+    private string? FindProblem(StoredStateCheck check, ValueLocation entry, ReadOnlyMemory<byte> bytes)
     {
         if (entry is not { Grain: var owner, Collection: { } name, IsClearing: false })
             return "it is not the key of an entry of a collection.";

@@ -39,7 +39,7 @@ public sealed class ErasureTests
     public void The_manual_lists_each_copy_that_remains_after_an_erasure()
     {
         _grains.RunScheduled();
-        var feed = new EventLog(_grains.Service.Values, EventLog.Changes).Latest;
+        var feed = new EventLog(_grains.Service.Values, ChangeFeed.Log).Latest;
         _grains.Call(CallOf(nameof(IDossier.Rename), Marker) with { Id = "registration" });
         _grains.Call(CallOf(nameof(IDossier.RenameBoth), "a", Marker + " junior", "agent") with { Key = "agent" });
         _grains.Call(CallOf(nameof(IDossier.File), Marker, Marker, 0));

@@ -32,9 +32,6 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// </summary>
     public const string Observers = "~observers";
 
-    /// <summary>The name of the log in which the <see cref="ChangeFeed"/> lists changes to stored grain data.</summary>
-    public const string Changes = "~changes";
-
     /// <summary>The prefix of the log name of a stream namespace.</summary>
     public const string Streams = "~stream:";
 
@@ -104,11 +101,11 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <summary>Appends an event, and drops the oldest ones that no longer fit.</summary>
     /// <param name="topics">Receives the topics whose readers must be woken.</param>
     /// <exception cref="OperationRejectedException">The event is too large.</exception>
-    public void Append(StoredEvent published, ICollection<string> topics)
+    public void Append(StoredEvent published, ICollection<string> topics, bool isReadByKey = true)
     {
         var header = Load();
         Invariant.RequireAbove(published.Position, header.Latest, "the positions in a log of events grow");
-        var stored = log == Changes ? StoredRecords.Encode(published) : Link(header, published, topics);
+        var stored = isReadByKey ? Link(header, published, topics) : StoredRecords.Encode(published);
         while (!_segments.TryAppend(header.Tail, stored, Math.Min(MaxSegmentBytes, capacity / MinSegments)))
             header.Tail++;
         header.Latest = published.Position;

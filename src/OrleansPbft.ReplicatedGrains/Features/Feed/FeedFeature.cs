@@ -8,12 +8,19 @@ internal sealed class FeedFeature : CallFeature
 {
     public override RowKind[] Rows => [new(ChangeFeed.ClassesKey, OnImport.Rebuild)];
 
+    public override void Charge(RunningCall call) => FeedOf(call)?.Charge(call.Start);
+
+    public override void AfterCall(RunningCall call) => FeedOf(call)?.Record(call.Ordered!, call.Start);
+
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name switch
         {
+            nameof(GrainCall.ReadChanges) => AskFeed(call, feed => feed.ReadChanges(call.Argument<EventPosition?>(2))),
+            nameof(GrainCall.ScanValues) => AskFeed(call, feed => feed.Scan(call.Required<string>(2))),
+            nameof(GrainCall.ReadValue) => ReadValue(call),
             // Anybody may learn the feed's position, but not the keys in it.
-            not nameof(GrainCall.ReadEvents) when EventFeature.SourceOf(call) is (EventLog.Changes, _) =>
-                EventFeature.Answer(call, EventLog.Changes, key: null),
+            not nameof(GrainCall.ReadEvents) when EventFeature.SourceOf(call) is (ChangeFeed.Log, _) =>
+                EventFeature.Answer(call, ChangeFeed.Log, key: null),
             _ => null,
         };
 
@@ -21,6 +28,48 @@ internal sealed class FeedFeature : CallFeature
     public override void EndWriting(GrainImport import)
     {
         if (import.Classes.Fed.Length > 0)
-            new EventLog(import.State, EventLog.Changes).Expire(import.Start);
+            new EventLog(import.State, ChangeFeed.Log).Expire(import.Start);
+    }
+
+    /// <returns>Null if the call has nothing for the feed. Only a loaded grain changes its rows.</returns>
+    private static ChangeFeed? FeedOf(RunningCall call) =>
+        call.Ordered is not null && call.SchemaUses.Exists(static use => use.Grain.IsFed)
+            ? new(call.State, call.Classes)
+            : null;
+
+    private static byte[] AskFeed<T>(BuiltInCall call, Func<FeedQuery, T> read)
+        where T : class => ServiceJson.Encode(OpenFeed(call).Answer(call.Argument<EventPosition?>(1), read));
+
+    private static byte[] ReadValue(BuiltInCall call)
+    {
+        var (key, offset) = (call.Required<string>(2), call.Argument<int>(3));
+        return call.Argument<string?>(4) is { } digest
+            ? ServiceJson.Encode(OpenFeed(call).ReadFurtherPart(key, offset, digest))
+            : AskFeed(call, feed => feed.ReadPart(key, offset));
+    }
+
+    private static FeedQuery OpenFeed(BuiltInCall call)
+    {
+        // Without duplicates, the program limits the number of sources.
+        var sources = call.Required<string[]>(0)
+            .Distinct()
+            .Select(source => RequireSource(call, GrainPath.Parse(source ?? "") ?? throw call.Malformed(0)));
+        return new(call.Transaction, [.. sources]);
+    }
+
+    private static ValueSource RequireSource(BuiltInCall call, GrainPath source)
+    {
+        var (name, member) = source;
+        var grain = call.RequireReadable(call.Transaction.Classes.Get(name), GrainData.Changes, key: null);
+        var found = Array.Find(grain.Facets, facet => facet.Member == member);
+        var hasFields = grain.Fields.Members.Members is not [];
+        if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))
+            return new(grain, found);
+        var existing = grain
+            .Facets.Select(static facet => $"the {(facet.IsCollection ? "collection" : "state")} '{facet.Name}'")
+            .Concat(hasFields ? ["its own fields, for MapFields"] : []);
+        throw new OperationRejectedException(
+            $"{name} has no {(member.EndsWith('/') ? "collection" : "state")} '{member.TrimEnd('/')}'. {grain.Name} has: {string.Join(", ", existing)}."
+        );
     }
 }

@@ -2,10 +2,7 @@ using System.Globalization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// What an entry of the <see cref="ChangeFeed"/> refers to: a grain's record, an entry of a durable collection, or a
-/// whole collection that was cleared.
-/// </summary>
+/// <summary>The parsed key of a grain's record, of an entry of a durable collection, or of a collection that was cleared.</summary>
 /// <param name="Text">
 /// The key of the record or entry in the replicated state. For a cleared collection, the key prefix of its entries
 /// without the last slash.
@@ -13,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Collection">The name of the collection; null for a record.</param>
 /// <param name="CollectionId">The <see cref="CollectionHeader.Id"/>; 0 for a record.</param>
 /// <param name="IsClearing">True if all entries of the collection with that id are gone for good.</param>
-internal sealed record FeedLocation(
+internal sealed record ValueLocation(
     string Text,
     GrainPath Grain,
     string? Collection,
@@ -23,7 +20,7 @@ internal sealed record FeedLocation(
 {
     /// <summary>Parses the key of a grain's record, or a key that begins like a collection entry's.</summary>
     /// <exception cref="FormatException">A segment of an entry's key is missing, or should be a number.</exception>
-    public static FeedLocation Parse(string text)
+    public static ValueLocation Parse(string text)
     {
         var rest = text.AsSpan();
         if (!rest.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
@@ -49,4 +46,22 @@ internal sealed record FeedLocation(
         rest = rest[(length + 1)..];
         return segment;
     }
+}
+
+/// <summary>The fields, a state or a collection of a class, for example as the data of one table of a projection.</summary>
+/// <param name="Facet">The state or collection; null for the fields.</param>
+internal sealed record ValueSource(GrainClass Grain, GrainFacet? Facet)
+{
+    /// <summary>The name in the grain's <see cref="GrainRecord"/>.</summary>
+    public string Member => Facet?.Member ?? GrainRecord.Fields;
+
+    public Codec Codec => Facet?.Codec ?? Grain.Fields;
+
+    /// <summary>The beginning of the keys in the replicated state under which the data is stored.</summary>
+    public string Prefix => $"{(Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
+
+    private string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
+
+    public bool Includes(ValueLocation location) =>
+        location.Grain.Name == Grain.Name && location.Collection == Collection;
 }

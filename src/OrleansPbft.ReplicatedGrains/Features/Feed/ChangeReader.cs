@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The current value of a grain's fields, of a state or of a collection entry.</summary>
 /// <param name="Source">One of the sources of the <see cref="ChangeReader"/>.</param>
-internal sealed record GrainChange(string Source, FeedLocation Location, FeedValue Value);
+internal sealed record GrainChange(string Source, ValueLocation Location, FeedValue Value);
 
 /// <summary>The cluster has lost changes that a <see cref="ChangeReader"/> has seen.</summary>
 internal sealed class LostHistoryException() : Exception("The cluster was restored to an earlier state.");
@@ -70,7 +70,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     /// <summary>Reads one value of any size, and starts again if the replicas no longer have that value.</summary>
     public async Task<GrainChange> ReadValueAsync(
         string source,
-        FeedLocation location,
+        ValueLocation location,
         CancellationToken cancellationToken
     )
     {
@@ -112,7 +112,7 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
 
     /// <inheritdoc cref="GrainClient.WaitAsync"/>
     public Task WaitAsync(EventPosition after, bool wasInVain, CancellationToken cancellationToken) =>
-        _grains.WaitAsync(EventLog.Changes, key: null, after, wasInVain, cancellationToken);
+        _grains.WaitAsync(ChangeFeed.Log, key: null, after, wasInVain, cancellationToken);
 
     private Task<T> SendAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
         GrainFailure.RethrowAsync(_grains.ReadAsync<T>(call, cancellationToken), Values);
@@ -150,14 +150,14 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     }
 
     /// <summary>Decodes the format of <see cref="ChangePage.Values"/>.</summary>
-    private List<GrainChange> Decode(byte[] values, out List<(string Source, FeedLocation Location)> missing)
+    private List<GrainChange> Decode(byte[] values, out List<(string Source, ValueLocation Location)> missing)
     {
         List<GrainChange> changes = [];
         missing = [];
         var reader = new MessagePackReader(values);
         while (!reader.End)
         {
-            var location = FeedLocation.Parse(reader.ReadString()!);
+            var location = ValueLocation.Parse(reader.ReadString()!);
             while (!reader.End && reader.NextMessagePackType == MessagePackType.Integer)
             {
                 var source = sources[reader.ReadInt32()];

@@ -14,9 +14,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 {
+    /// <summary>The name of the feed's <see cref="EventLog"/>.</summary>
+    public const string Log = "~changes";
+
     public const string ClassesKey = "~feed";
 
-    private readonly EventLog _log = new(state, EventLog.Changes);
+    private readonly EventLog _log = new(state, Log);
 
     /// <summary>False between a change of the fed classes and the next <see cref="FollowClasses"/>.</summary>
     public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed);
@@ -33,7 +36,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         if (followed is null)
         {
             _log.Expire(operation.NextPosition());
-            operation.Topics.Add(EventLog.Changes);
+            operation.Topics.Add(Log);
             return;
         }
 
@@ -64,7 +67,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// <summary>
     /// Appends one feed entry for each record or collection entry that the running operation has changed. A large
     /// collection is cleared without visiting its entries, and gets a single feed entry
-    /// (<see cref="FeedLocation.IsClearing"/>).
+    /// (<see cref="ValueLocation.IsClearing"/>).
     /// </summary>
     public void Record(GrainOperation operation, Savepoint beforeCall)
     {
@@ -84,7 +87,8 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
                     Name: "",
                     Payload.Null
                 ),
-                operation.Topics
+                operation.Topics,
+                isReadByKey: false
             );
     }
 

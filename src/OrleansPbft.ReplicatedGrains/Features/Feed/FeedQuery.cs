@@ -4,37 +4,19 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The data that one table of a projection copies: the fields, a state or a collection of a class.</summary>
-/// <param name="Facet">The state or collection; null for the fields.</param>
-internal sealed record FeedSource(GrainClass Grain, GrainFacet? Facet)
-{
-    /// <summary>The name in the grain's <see cref="GrainRecord"/>.</summary>
-    public string Member => Facet?.Member ?? GrainRecord.Fields;
-
-    public Codec Codec => Facet?.Codec ?? Grain.Fields;
-
-    /// <summary>The beginning of the keys in the replicated state under which the data is stored.</summary>
-    public string Prefix => $"{(Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
-
-    private string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
-
-    public bool Includes(FeedLocation location) =>
-        location.Grain.Name == Grain.Name && location.Collection == Collection;
-}
-
 /// <summary>Answers one call of a projection that follows the <see cref="ChangeFeed"/> (ADR 0069).</summary>
 /// <param name="sources">The data that the caller wants, and may read.</param>
-internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sources)
+internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sources)
 {
     /// <summary>
     /// A page ends once it has this size, and a large value is read in parts of this size. With one more inline value,
     /// and in base64, a page fits into <see cref="GrainPages.MinResultBytes"/>.
     /// </summary>
-    public const int PageBytes = 56 << 10;
+    public const int PageBytes = StateView.PartBytes;
 
     private const int MaxInlineBytes = 24 << 10;
 
-    private readonly EventLog _log = new(transaction.State, EventLog.Changes);
+    private readonly EventLog _log = new(transaction.State, ChangeFeed.Log);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
     private readonly CallBudget _budget = GrainMeter.Current!;
 
@@ -135,7 +117,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
     }
 
     /// <summary>Charges for stored bytes, and splits them into members if they are a grain's record.</summary>
-    private static GrainRecord? Open(FeedLocation location, ReadOnlyMemory<byte>? stored)
+    private static GrainRecord? Open(ValueLocation location, ReadOnlyMemory<byte>? stored)
     {
         if (location.Collection is null)
             return new(stored);
@@ -160,10 +142,10 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
     }
 
     /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
-    private FeedLocation? Locate(string key)
+    private ValueLocation? Locate(string key)
     {
         GrainMeter.Charge(GrainPrices.StepsPerLookup + sources.Length + key.Length);
-        var location = FeedLocation.Parse(key);
+        var location = ValueLocation.Parse(key);
         foreach (var source in sources)
         {
             if (source.Includes(location))
@@ -181,7 +163,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, FeedSource[] sourc
         page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= GrainPrices.MaxPageSteps;
 
     /// <summary>Appends the values at a location, in the format of <see cref="ChangePage.Values"/>.</summary>
-    private void Add(MessagePackBuffer page, FeedLocation location, ReadOnlyMemory<byte>? stored)
+    private void Add(MessagePackBuffer page, ValueLocation location, ReadOnlyMemory<byte>? stored)
     {
         var record = Open(location, stored);
         var writer = new MessagePackWriter(page.Bytes);
