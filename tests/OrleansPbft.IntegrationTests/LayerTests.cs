@@ -33,7 +33,7 @@ public sealed partial class LayerTests
         ["ReplicatedGrains"] = (
             Client,
             ". Applier Calls Classes CompilerServices Execution Features Roles Scheduling Schemas Serialization "
-                + "Storage Streams Upgrades | Testing"
+                + "Storage Upgrades | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),

@@ -225,7 +225,7 @@ public sealed class CallerTests
         }
 
         var ofAllUsers = await _ada.QueryAsync(
-            [GrainCall.ReadEvents(EventLog.Observers, null, null).Encode()],
+            [GrainCall.ReadEvents(ObserverCall.Log, null, null).Encode()],
             Cancelled
         );
         Assert.Equal(ExecutionStatus.Rejected, ofAllUsers.Results[0].Status);

@@ -94,8 +94,8 @@ public sealed class FrozenTests : IDisposable
         var changes = new EventLog(new(store), ChangeFeed.Log).After(default);
         Read(GrainCall.ReadChanges(sources, seen: null, changes.First().Position));
         ReadAndResume("Cabinet", key: null);
-        ReadAndResume(EventLog.Streams + "exhibits", "first");
-        ReadAndResume(EventLog.Observers, key: null);
+        ReadAndResume(StreamPath.LogPrefix + "exhibits", "first");
+        ReadAndResume(ObserverCall.Log, key: null);
 
         Assert.Equal(ReadFrozen(release, "reads.txt", transcript), transcript);
 

@@ -224,7 +224,7 @@ public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerE
         [
             $"GET grains/{HistoryText.Names}/history?key={HistoryText.NoDomain}",
             $$"""POST grains/{{HistoryText.Names}}/history/proof {"key":"{{HistoryText.NoDomain}}","number":1}""",
-            $"GET grains/{EventLog.Observers}/events",
+            $"GET grains/{ObserverCall.Log}/events",
             """POST grains/CallerEchoGrain/Greet?key=a {"observer":"/any"}""",
         ];
         GrainCall[] builtIn =

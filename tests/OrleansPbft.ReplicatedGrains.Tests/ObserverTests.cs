@@ -68,7 +68,7 @@ public sealed class ObserverTests
 
         IReadOnlyList<GrainEventDocument> CallsFor(ClientId client) =>
             grains
-                .Run(GrainCall.ReadEvents(EventLog.Observers, $"{client}", after: null), isReadOnly: true)
+                .Run(GrainCall.ReadEvents(ObserverCall.Log, $"{client}", after: null), isReadOnly: true)
                 .Deserialize<EventPage>(GrainClient.Json)!
                 .Events;
     }

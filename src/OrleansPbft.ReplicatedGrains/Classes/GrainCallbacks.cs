@@ -46,6 +46,18 @@ internal sealed class GrainCallbacks(Type grain)
             _ => null,
         };
 
+    /// <summary>The <see cref="IAsyncObserver{T}"/> interfaces of the class.</summary>
+    public Type[] Observers =>
+        Array.FindAll(grain.GetInterfaces(), static contract =>
+            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+        );
+
+    /// <summary>Finds the one of the <see cref="Observers"/> that gets an item; null if there is none.</summary>
+    public Type? ObserverFor(string itemType) =>
+        Observers is [var only]
+            ? only
+            : Array.Find(Observers, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == itemType);
+
     public static Task Invoke(MethodInfo method, ReplicatedGrain instance, params object?[] arguments) =>
         (Task)method.Invoke(instance, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;
 

@@ -13,6 +13,9 @@ internal abstract class CallFeature
     /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
     public virtual void OnLoaded(GrainActivation grain) { }
 
+    /// <summary>A grain that has deleted itself is being saved, and its record still exists.</summary>
+    public virtual void OnDeleting(GrainActivation grain) { }
+
     /// <summary>A grain call has returned, and its grain was saved. The call's savepoint covers what this writes.</summary>
     public virtual void OnSaved(GrainActivation grain, Invocation call) { }
 

@@ -252,7 +252,8 @@ internal sealed class GrainActivation
         {
             foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
                 Transaction.ChangeReminders(name.Length).Cancel(Path, name);
-            new Subscriptions(Transaction.State).RemoveAll(Path);
+            foreach (var feature in Transaction.Features)
+                feature.OnDeleting(this);
         }
 
         Record.Save(Transaction.State, _recordKey);

@@ -189,11 +189,17 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         }
     }
 
+    public bool IsStateFull => _operation?.Context.IsStateFull == true;
+
     // An organisation can enroll any number of keys, so a signer counts as a user of its relay.
     private WorkOrigin OwnOrigin =>
         Relay is { } relay ? new(relay, ClientInfo?.Name) : new(Caller ?? default, User?.Name);
 
-    private bool IsStateFull => _operation?.Context.IsStateFull == true;
+    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
+    public static OperationRejectedException StateIsFull() =>
+        new(
+            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
+        );
 
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
@@ -275,40 +281,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         _calls.Run(invocation);
     }
 
-    /// <summary>Runs work whose method is in no grain interface.</summary>
-    public void RunCallback(ScheduledWork work)
+    /// <summary>Runs the <see cref="Work"/>, if its method is in no grain interface.</summary>
+    public void RunCallback(GrainPath? sender, Func<ReplicatedGrain, Task> invoke)
     {
-        var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
-        var (grain, path) = Classes.Resolve(work.Path);
-        if (
-            work is StreamItem waiting
-            && StreamPath.Parse(waiting.Name) is var stream
-            && !Subscriptions.IsImplicit(grain, path, stream)
-        )
-        {
-            if (new Subscriptions(State).Find(stream, path) is not { } subscription)
-                return;
-            if (FindRefusal(sender!.Value.Name, stream, grain, subscription) is { } refusal)
-            {
-                if (waiting.Error is null)
-                    throw new OperationRejectedException(refusal);
-                sender = null; // the error handler runs, but must not learn which grain published
-            }
-        }
-
-        if (work is Reminder && IsStateFull && !grain.RemindsWhenFull)
-            throw StateIsFull();
-        Announce(path, work.Method);
-        _calls.Run(new CallbackInvocation(grain, path, work, sender, instance => work switch
-                {
-                    Reminder reminder => ((IRemindable)instance).ReceiveReminder(
-                        work.Name,
-                        reminder.StatusAt(Timestamp),
-                        CancellationToken.None
-                    ),
-                    StreamItem item => StreamDelivery.DeliverAsync(instance, item),
-                    _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
-                }));
+        var (grain, path) = Classes.Resolve(Work!.Path);
+        Announce(path, Work.Method);
+        _calls.Run(new CallbackInvocation(grain, path, Work, sender, invoke));
     }
 
     /// <summary>
@@ -439,12 +417,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             ExecutionScope.RunOutside(_scope.Dispose);
     }
 
-    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
-    private static OperationRejectedException StateIsFull() =>
-        new(
-            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
-        );
-
     /// <summary>Lists a user's roles, and blames the client's grant only if it has left one out.</summary>
     private string DescribeRoles(ClientInfo user) =>
         user.Roles switch
@@ -469,29 +441,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         throw new OperationRejectedException(
             $"{call} has TransactionOption.{call.Method.Transaction}, but a call between replicated grains joins its caller's transaction. Use CreateOrJoin, or [OneWay] for a transaction of its own."
         );
-    }
-
-    /// <summary>
-    /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
-    /// </summary>
-    /// <remarks>
-    /// The client that made the grain subscribe may have chosen the stream. So the grain must not read more than that
-    /// client could.
-    /// </remarks>
-    private string? FindRefusal(
-        string publisherName,
-        StreamPath stream,
-        GrainClass subscriber,
-        Subscription subscription
-    )
-    {
-        var publisher = Classes.Find(publisherName);
-        if (publisher?.AllowsSubscriber(subscriber) == true)
-            return null;
-        var reader = Readmit(subscription.Caller) is var (client, user) ? user ?? Clients.Find(client) : null;
-        return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
-            ? null
-            : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
     }
 
     private Task<object?> Schedule(NestedInvocation call, Payload[] arguments)

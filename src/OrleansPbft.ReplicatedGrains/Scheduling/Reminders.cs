@@ -182,7 +182,7 @@ internal sealed class Reminders(ServiceState state)
                 copy?.Put(key, work);
                 return WaitingReminder.Of((Reminder)work);
             });
-        var calls = ReadFirst<ScheduledWork>(ChannelOf($"grain {grain}"))
+        var calls = ReadFirst<ScheduledWork>(ChannelOf(OneWayCall.ChannelOf($"{grain}")))
             .ConvertAll(static entry => WaitingCall.Of(entry.Value));
         return reminders is [] && calls is [] && !hasMore ? null : new(reminders, calls, hasMore);
 
@@ -216,12 +216,7 @@ internal sealed class Reminders(ServiceState state)
 
     /// <summary>The prefix of the work's channel, or <see cref="ByTime"/> if the work has no channel.</summary>
     private static string PrefixOf(ScheduledWork work) =>
-        work switch
-        {
-            OneWayCall { Postponements: 0 } call => ChannelOf($"grain {call.Sender}"),
-            StreamItem { Postponements: 0 } item => ChannelOf($"stream {item.Name}"),
-            _ => ByTime,
-        };
+        work is { Postponements: 0, Channel: { } name } ? ChannelOf(name) : ByTime;
 
     /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
     private static string ChannelOf(string name) =>

@@ -1,5 +1,5 @@
 using System.Text.Json.Serialization;
-using Orleans.Streams;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -17,13 +17,10 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     public GrainPath Path => new(Grain, Key);
 
     /// <summary>The method that runs. The name of a reminder or a stream is data, and selects no method.</summary>
-    public string Method =>
-        this switch
-        {
-            Reminder => nameof(IRemindable.ReceiveReminder),
-            StreamItem => nameof(IAsyncObserver<>.OnNextAsync),
-            _ => Name,
-        };
+    public virtual string Method => Name;
+
+    /// <summary>Names the FIFO channel in which the work keeps its order; null if it needs none.</summary>
+    public virtual string? Channel => null;
 
     /// <summary>Tells the work from other work that is due at the same time, and orders such work.</summary>
     public abstract string SortKey { get; }
@@ -53,11 +50,18 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
 
+    /// <summary>The work that is scheduled when this work leaves its queue; null for none.</summary>
+    public virtual ScheduledWork? FindSuccessor(ServiceState state) => null;
+
+    /// <summary>Makes the changes that last whether or not the work succeeds, after it has left its queue.</summary>
+    /// <returns>The work in the form in which it may be scheduled again.</returns>
+    public virtual ScheduledWork OnDequeued(ServiceState state) => this;
+
     /// <summary>Runs the work, before ordering. If it throws, it has changed nothing.</summary>
-    public virtual void Run(GrainTransaction transaction) => transaction.RunCallback(this);
+    public abstract void Run(GrainTransaction transaction);
 
     /// <summary>Describes why the current classes cannot run the work; null if they can.</summary>
-    public virtual string? FindLoss(StoredStateCheck check) => check.FindLossOf(this);
+    public abstract string? FindLoss(StoredStateCheck check);
 
     /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
@@ -86,6 +90,8 @@ internal sealed record Reminder(
     public static readonly TimeSpan MaxTime = TimeSpan.FromDays(3650);
 
     private static readonly TimeSpan MinPeriod = TimeSpan.FromSeconds(1);
+
+    public override string Method => nameof(IRemindable.ReceiveReminder);
 
     public override string SortKey => Reminders.IdOf(Path, Name);
 
@@ -141,7 +147,23 @@ internal sealed record Reminder(
             Failures = Failures + 1,
         };
 
-    public TickStatus StatusAt(Instant now) =>
+    public override void Run(GrainTransaction transaction)
+    {
+        if (transaction.IsStateFull && !transaction.Classes.Resolve(Path).Class.RemindsWhenFull)
+            throw GrainTransaction.StateIsFull();
+        transaction.RunCallback(sender: null, instance =>
+            ((IRemindable)instance).ReceiveReminder(Name, StatusAt(transaction.Timestamp), CancellationToken.None)
+        );
+    }
+
+    public override string? FindLoss(StoredStateCheck check) =>
+        check.FindLoss(Path, static grain =>
+            grain.Type.IsAssignableTo(typeof(IRemindable))
+                ? null
+                : $"its class no longer implements {nameof(IRemindable)}."
+        );
+
+    private TickStatus StatusAt(Instant now) =>
         new(
             new Instant(First).ToDateTimeOffset().UtcDateTime,
             Period == 0 ? Timeout.InfiniteTimeSpan : TimeSpan.FromMicroseconds(Period),
@@ -183,43 +205,18 @@ internal sealed record OneWayCall(
     Payload[] Args
 ) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
 {
+    public override string Channel => ChannelOf(Sender!);
+
+    public static string ChannelOf(string sender) => $"grain {sender}";
+
     public override string Describe() => "one-way call";
 
     public override void Run(GrainTransaction transaction) => transaction.RunOneWay(this);
-}
 
-/// <summary>An item of a stream, on its way to one subscriber.</summary>
-/// <param name="Name">The <see cref="StreamPath"/>.</param>
-/// <param name="Published">The item's position in its stream.</param>
-/// <param name="Type">The name of the stream's type argument.</param>
-/// <param name="Error">
-/// Null for the first delivery. If that delivery fails, the item is scheduled again with the error, for the
-/// subscriber's error handler.
-/// </param>
-internal sealed record StreamItem(
-    string Grain,
-    string Key,
-    string Name,
-    long Due,
-    EventPosition Position,
-    string Sender,
-    EventPosition Published,
-    string Type,
-    Payload Item,
-    string? Error = null
-) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
-{
-    /// <summary>
-    /// If not null, this delivery also stands for the deliveries to the later explicit subscribers that the stream had
-    /// at this revision of the state. Each is scheduled when its predecessor leaves the queue, at the next position. So
-    /// the publisher writes the item once, however many grains subscribe.
-    /// </summary>
-    public long? SubscribersAsOf { get; init; }
-
-    public override string Describe() => "delivery of a stream";
-
-    public override ScheduledWork? AfterFailure(Instant now, string error) =>
-        Error is null ? this with { Error = error } : null;
+    public override string? FindLoss(StoredStateCheck check) => check.FindLoss(Path, grain =>
+        {
+            grain.Get(Name).Method.ReadArguments(Args, check.Reader);
+        });
 }
 
 /// <summary>
@@ -243,6 +240,12 @@ internal sealed record OutboxCallback(
 ) : QueuedWork(Grain, Key, Name, Due, Position, null)
 {
     public override string Describe() => "callback of the outbox";
+
+    public override void Run(GrainTransaction transaction) =>
+        transaction.RunCallback(sender: null, instance => GrainOutbox.Deliver(instance, this));
+
+    public override string? FindLoss(StoredStateCheck check) =>
+        check.FindLoss(Path, grain => check.ReadAnswers(grain, Name, Answers));
 
     public override ScheduledWork AfterFailure(Instant now, string error) =>
         this with

@@ -125,7 +125,7 @@ internal sealed class WorkScheduler(ServiceState state, MemberKeys members, Oper
     /// <returns>The work in the form in which it may be scheduled again.</returns>
     private ScheduledWork Dequeue(ScheduledWork work)
     {
-        if (work is StreamItem item && new Subscriptions(state).NextDelivery(item) is { } next)
+        if (work.FindSuccessor(state) is { } next)
             _scheduled.Add(next, Now);
         _scheduled.Take(work, Now);
 
@@ -133,6 +133,6 @@ internal sealed class WorkScheduler(ServiceState state, MemberKeys members, Oper
         // because the request has timed out. No late answer may be accepted, even if the callback fails.
         if (work is OutboxCallback callback && _outbox.Find(callback.Id) is { } expired)
             _outbox.Remove(expired);
-        return work is StreamItem delivery ? delivery with { SubscribersAsOf = null } : work;
+        return work.OnDequeued(state);
     }
 }

@@ -133,12 +133,10 @@ internal sealed class SchemaBuilder
 
     private SchemaLine DescribeGrain(IEnumerable<MessageSlot> slots)
     {
-        var observed = StreamDelivery
-            .ObserversOf(_grain)
-            .Select(static observer => new MessageSlot(
-                SchemaKind.Observer,
-                TypeNames.Describe(observer.GenericTypeArguments[0])
-            ));
+        var observed = _grain.Callbacks.Observers.Select(static observer => new MessageSlot(
+            SchemaKind.Observer,
+            TypeNames.Describe(observer.GenericTypeArguments[0])
+        ));
         // Any client might cause the first such call between the check of an upgrade and the upgrade.
         var oneWay = _grain
             .Methods.Where(static entry => entry.Method.IsOneWay)
@@ -224,8 +222,12 @@ internal sealed class SchemaBuilder
                 _grain.Codecs.Of(input),
                 parameter
             ),
-            SchemaKind.Observer when StreamDelivery.ObserverFor(_grain, key)?.GenericTypeArguments is [var item] =>
-                Declare(kind, key, key, _grain.Codecs.Of(item)),
+            SchemaKind.Observer when _grain.Callbacks.ObserverFor(key)?.GenericTypeArguments is [var item] => Declare(
+                kind,
+                key,
+                key,
+                _grain.Codecs.Of(item)
+            ),
             SchemaKind.Event when _grain.KnownTypes.Find(key) is { } type => Declare(
                 kind,
                 key,

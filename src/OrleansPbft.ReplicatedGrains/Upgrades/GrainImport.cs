@@ -127,9 +127,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
-            : key.StartsWith(Subscriptions.ByGrain, StringComparison.Ordinal)
-            && Subscriptions.Parse(key) is var (grain, stream)
-                ? check.FindLoss(grain, new Subscriptions(State).Find(stream, grain)!)
             : !key.StartsWith('~')
                 ? FindProblem(
                     check,
@@ -153,6 +150,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>Records the schemas, after the second pass.</summary>
     public void EndChecking() => new SchemaStore(State, classes).RecordImported(Missing);
+
+    /// <summary>Reads a record of this library. People write such lines, so it is strict JSON, without a null for a name.</summary>
+    public static T Read<T>(ReadOnlyMemory<byte> value) =>
+        StoredForm.ToJson(value) is var json && json.AsSpan().SequenceEqual("null"u8)
+            ? throw new InvalidDataException("Its json is null.")
+            : ServiceJson.Decode<T>(json);
 
     /// <summary>True if a stored object has this discriminator.</summary>
     public static bool IsOfType(ReadOnlyMemory<byte> value, string wanted) =>
@@ -183,42 +186,37 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         record.Save(State, key);
     }
 
-    /// <remarks>People write such lines, so they are read as strict JSON, which refuses a null for a name.</remarks>
     private void WriteReserved(RowKind? kind, string key, ReadOnlyMemory<byte> value)
     {
-        bool Begins(string prefix) => kind?.Prefix == prefix;
-        var json = StoredForm.ToJson(value);
-        if (json.AsSpan().SequenceEqual("null"u8))
-            throw new InvalidDataException("Its json is null.");
-        if (Begins(ClientDirectory.ById))
+        switch (kind)
         {
-            UnapprovedRoles.UnionWith(
-                new ClientDirectory(State, RoleAuthority).Import(ServiceJson.Decode<ClientInfo>(json), DefaultDomain)
-            );
-            Clients++;
+            case { Prefix: ClientDirectory.ById }:
+                UnapprovedRoles.UnionWith(
+                    new ClientDirectory(State, RoleAuthority).Import(Read<ClientInfo>(value), DefaultDomain)
+                );
+                Clients++;
+                break;
+            case { Prefix: ClientDirectory.Former }:
+                State.Put(key, Read<string>(value));
+                break;
+            case { Prefix: Reminders.ByTime }
+                when IsOfType(value, "reminder") && Read<ScheduledWork>(value) is Reminder reminder:
+                new Reminders(State).Set(
+                    reminder.IsValid
+                        ? reminder
+                        : throw new InvalidDataException("The reminder's name or times are out of range.")
+                );
+                break;
+            case { Prefix: Reminders.ByTime } or { Import: OnImport.Refuse }:
+                throw new InvalidDataException(
+                    "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
+                );
+            case { Import: OnImport.LeaveOut }:
+                LeftOut++;
+                break;
+            default:
+                throw new InvalidDataException("No grain's key begins with a tilde.");
         }
-        else if (Begins(ClientDirectory.Former))
-            State.Put(key, ServiceJson.Decode<string>(json));
-        else if (Begins(Subscriptions.ByGrain) && Subscriptions.Parse(key) is var (grain, stream))
-            new Subscriptions(State).Set(stream, grain, ServiceJson.Decode<Subscription>(json));
-        else if (
-            Begins(Reminders.ByTime)
-            && IsOfType(value, "reminder")
-            && ServiceJson.Decode<ScheduledWork>(json) is Reminder reminder
-        )
-            new Reminders(State).Set(
-                reminder.IsValid
-                    ? reminder
-                    : throw new InvalidDataException("The reminder's name or times are out of range.")
-            );
-        else if (Begins(Reminders.ByTime) || kind?.Import == OnImport.Refuse)
-            throw new InvalidDataException(
-                "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
-            );
-        else if (kind?.Import == OnImport.LeaveOut)
-            LeftOut++;
-        else
-            throw new InvalidDataException("No grain's key begins with a tilde.");
     }
 
     private string? FindProblem(StoredStateCheck check, GrainPath path)

@@ -86,7 +86,7 @@ internal sealed class StoredStateCheck(
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
-        foreach (var work in new Reminders(values).All.SelectMany(check.WithLaterDeliveries))
+        foreach (var work in new Reminders(values).All.SelectMany(check.WithSuccessors))
         {
             if (work.FindLoss(check) is { } loss)
                 losses.TryAdd(
@@ -107,12 +107,6 @@ internal sealed class StoredStateCheck(
                 );
         }
 
-        foreach (var (path, stream, subscription) in new Subscriptions(values).All)
-        {
-            if (check.FindLoss(path, subscription) is { } loss)
-                losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
-        }
-
         return [.. losses.Values];
     }
 
@@ -121,26 +115,6 @@ internal sealed class StoredStateCheck(
     /// </summary>
     public string? FindLoss(GrainPath path, GrainRecord record, bool readsEntries) =>
         FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
-
-    /// <summary>Describes why the current classes cannot run scheduled work; null if they can.</summary>
-    public string? FindLossOf(ScheduledWork work) => FindLoss(work.Path, grain => FindLoss(grain, work));
-
-    /// <summary>
-    /// Describes why the current classes cannot receive the items of a stream subscription; null if they can.
-    /// </summary>
-    public string? FindLoss(GrainPath path, Subscription subscription) => FindLoss(path, grain => (
-                subscription.OnNext is not null ? Passes(grain.Callbacks.Get(subscription.OnNext, parameters: 2))
-                : grain
-                    .Type.GetInterfaces()
-                    .Any(static contract =>
-                        contract.Namespace?.StartsWith("Orleans.Streams", StringComparison.Ordinal) == true
-                    )
-                    ? null
-                : "its class is no longer an IAsyncObserver."
-            )
-            ?? (
-                subscription.OnError is null ? null : Passes(grain.Callbacks.Get(subscription.OnError, parameters: 1))
-            ));
 
     /// <summary>Describes why the current classes cannot read or find a collection entry; null if they can.</summary>
     public string? FindLoss(
@@ -178,19 +152,15 @@ internal sealed class StoredStateCheck(
     /// </summary>
     private static string? Passes<T>(T _) => null;
 
-    /// <summary>A stream stores only the next delivery of an item. The later subscribers are checked too.</summary>
-    private IEnumerable<ScheduledWork> WithLaterDeliveries(ScheduledWork work)
-    {
-        var subscriptions = new Subscriptions(transaction.State);
-        for (
-            var next = work;
-            next is not null;
-            next = next is StreamItem item ? subscriptions.NextDelivery(item) : null
-        )
-            yield return next;
-    }
+    /// <summary>Describes why the current classes lack a grain's class, or why some code fails with that class.</summary>
+    public string? FindLoss(GrainPath path, Action<GrainClass> read) => FindLoss(path, grain =>
+        {
+            read(grain);
+            return null;
+        });
 
-    private string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
+    /// <summary>Like the other overload, with code that may also return a loss.</summary>
+    public string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
     {
         if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
             return $"there is no grain {path.Name} any more. If its interface was renamed, give that [Alias(\"{path.Name}\")].";
@@ -211,28 +181,11 @@ internal sealed class StoredStateCheck(
         }
     }
 
-    private string? FindLoss(GrainClass grain, ScheduledWork work)
+    private IEnumerable<ScheduledWork> WithSuccessors(ScheduledWork first)
     {
-        if (work is OutboxCallback callback)
-            ReadAnswers(grain, callback.Name, callback.Answers);
-        if (work is StreamItem { Error: null } item && TypeOf(grain, item) is { } type)
-            Reader.ReadPayload(grain.Codecs.Of(type), item.Item, "its item");
-
-        if (work is OutboxCallback or StreamItem)
-            return null;
-        if (work is not OneWayCall call)
-            return grain.Type.IsAssignableTo(typeof(IRemindable))
-                ? null
-                : $"its class no longer implements {nameof(IRemindable)}.";
-        grain.Get(call.Name).Method.ReadArguments(call.Args, Reader);
-        return null;
+        for (var work = first; work is not null; work = work.FindSuccessor(State))
+            yield return work;
     }
-
-    /// <summary>The type as which a subscriber reads an item; null if only the subscriber's code could tell.</summary>
-    private Type? TypeOf(GrainClass subscriber, StreamItem item) =>
-        new Subscriptions(transaction.State).Find(StreamPath.Parse(item.Name), item.Path)?.OnNext is { } onNext
-            ? subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType
-            : StreamDelivery.ObserverFor(subscriber, item.Type)?.GenericTypeArguments[0];
 
     private string? FindLoss(GrainClass grain, OutboxRequest request)
     {
@@ -242,7 +195,7 @@ internal sealed class StoredStateCheck(
             : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
     }
 
-    private void ReadAnswers(GrainClass grain, string callback, StoredAnswer[] answers)
+    public void ReadAnswers(GrainClass grain, string callback, StoredAnswer[] answers)
     {
         var codec = OutboxStore.CallbackOf(grain, callback).Answer;
         foreach (var answer in answers.Where(static answer => answer.Error is null))

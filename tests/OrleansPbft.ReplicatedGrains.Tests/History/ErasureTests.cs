@@ -14,7 +14,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class ErasureTests
 {
     private const string Marker = ErasureMarker.Text;
-    private const string Stream = EventLog.Streams + "dossiers";
+    private const string Stream = StreamPath.LogPrefix + "dossiers";
 
     private static readonly ClientId Reader = ExecutedGrains.Authority;
 

@@ -68,11 +68,19 @@ internal sealed class EventFeature : CallFeature
             : null;
 
     /// <summary>Answers a subscriber that may read the events of this key, or of all keys if it is null.</summary>
-    public static byte[] Answer(BuiltInCall call, string name, string? key)
+    public static byte[] Answer(BuiltInCall call, string name, string? key, Func<EventPage, EventPage>? restrict = null)
     {
         var log = new EventLog(call.Transaction.State, name);
         if (call.Name == nameof(GrainCall.ReadEvents))
-            return ServiceJson.Encode(Read(call, log, key));
+        {
+            var page = log.Read(
+                key,
+                call.Argument<EventPosition?>(2),
+                call.Transaction.Call!.Runner.Options.MaxResultDataBytes
+            );
+            return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
+        }
+
         if (call.Name == nameof(GrainCall.LatestEvent))
             return ServiceJson.Encode(log.LatestOf(key));
         if (log.IsAtEnd(key, call.Argument<EventPosition>(2)))
@@ -130,30 +138,6 @@ internal sealed class EventFeature : CallFeature
     {
         foreach (var log in _importedLogs)
             new EventLog(import.State, log).Expire(import.Start);
-    }
-
-    private static EventPage Read(BuiltInCall call, EventLog log, string? key)
-    {
-        var transaction = call.Transaction;
-        var page = log.Read(key, call.Argument<EventPosition?>(2), transaction.Call!.Runner.Options.MaxResultDataBytes);
-        // Stop at the first stream item that the caller may not read. Skipping the item would leave an unnoticed gap.
-        var readable = page
-            .Events.TakeWhile(published =>
-                published.Publisher is null
-                || transaction.Caller is null
-                || transaction
-                    .Classes.Find(published.Publisher)
-                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
-            )
-            .ToArray();
-        if (readable.Length == page.Events.Count)
-            return page;
-        if (readable is [.., var last])
-            return new(readable, last.Position, HasMore: true, IsExpired: false);
-        var token = StreamPath.TokenOf(page.Events[0].Position);
-        throw new UnauthorizedAccessException(
-            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
-        );
     }
 
     /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>

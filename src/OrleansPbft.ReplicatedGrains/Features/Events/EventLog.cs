@@ -27,14 +27,6 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <summary>How many bytes of events are kept in each log.</summary>
     public const int MaxBytes = 16 << 20;
 
-    /// <summary>
-    /// The name of the log of observer calls. The key of each event is the id of the observer's client.
-    /// </summary>
-    public const string Observers = "~observers";
-
-    /// <summary>The prefix of the log name of a stream namespace.</summary>
-    public const string Streams = "~stream:";
-
     /// <summary>Precedes the name of a log in the key of its header.</summary>
     public const string HeaderPrefix = "~events/";
 

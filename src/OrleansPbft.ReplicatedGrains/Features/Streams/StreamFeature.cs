@@ -8,19 +8,68 @@ internal sealed class StreamFeature : CallFeature
     public override RowKind[] Rows =>
         [new(Subscriptions.ByGrain, OnImport.Convert), new(Subscriptions.ByStream, OnImport.Rebuild)];
 
+    public override void OnDeleting(GrainActivation grain) =>
+        new Subscriptions(grain.Transaction.State).RemoveAll(grain.Path);
+
     public override byte[]? TryAnswer(BuiltInCall call) =>
         EventFeature.SourceOf(call) switch
         {
-            (EventLog.Observers, _) => call.Transaction.User is null
-                ? EventFeature.Answer(call, EventLog.Observers, $"{call.Transaction.Caller}")
+            (ObserverCall.Log, _) => call.Transaction.User is null
+                ? EventFeature.Answer(call, ObserverCall.Log, $"{call.Transaction.Caller}")
                 : throw new UnauthorizedAccessException(
                     "A user may not read the calls of the server's observers. Create the observer directly with the client that ForUser returns."
                 ),
-            var (log, key) when log.StartsWith(EventLog.Streams, StringComparison.Ordinal) => EventFeature.Answer(
+            var (log, key) when log.StartsWith(StreamPath.LogPrefix, StringComparison.Ordinal) => EventFeature.Answer(
                 call,
-                StreamPath.Parse($"{log[EventLog.Streams.Length..]}/{key ?? "*"}").Log,
-                key
+                StreamPath.Parse($"{log[StreamPath.LogPrefix.Length..]}/{key ?? "*"}").Log,
+                key,
+                page => Restrict(page, call.Transaction, key)
             ),
             _ => null,
         };
+
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var (path, stream, subscription) in new Subscriptions(check.State).All)
+        {
+            if (check.FindLoss(path, subscription.FindLoss) is { } loss)
+                check.Losses.TryAdd(path.Name, $"{path} subscribes to {stream}, but {loss}");
+        }
+    }
+
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix != Subscriptions.ByGrain)
+            return false;
+        var (grain, stream) = Subscriptions.Parse(key);
+        new Subscriptions(import.State).Set(stream, grain, GrainImport.Read<Subscription>(value));
+        return true;
+    }
+
+    public override string? CheckImported(StoredStateCheck check, RowKind kind, string key) =>
+        kind.Prefix == Subscriptions.ByGrain && Subscriptions.Parse(key) is var (grain, stream)
+            ? check.FindLoss(grain, new Subscriptions(check.State).Find(stream, grain)!.FindLoss)
+            : null;
+
+    /// <summary>Ends a page at the first item that the caller may not read. Skipping it would leave an unnoticed gap.</summary>
+    private static EventPage Restrict(EventPage page, GrainTransaction transaction, string? key)
+    {
+        var readable = page
+            .Events.TakeWhile(published =>
+                published.Publisher is null
+                || transaction.Caller is null
+                || transaction
+                    .Classes.Find(published.Publisher)
+                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
+            )
+            .ToArray();
+        if (readable.Length == page.Events.Count)
+            return page;
+        if (readable is [.., var last])
+            return new(readable, last.Position, HasMore: true, IsExpired: false);
+        var token = StreamPath.TokenOf(page.Events[0].Position);
+        throw new UnauthorizedAccessException(
+            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
+        );
+    }
 }

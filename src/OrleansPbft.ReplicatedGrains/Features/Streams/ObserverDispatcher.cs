@@ -91,7 +91,7 @@ internal sealed partial class ObserverDispatcher(
     private async Task StartAsync()
     {
         var position = await _grains.ReadAsync<EventPosition>(
-            GrainCall.LatestEvent(EventLog.Observers),
+            GrainCall.LatestEvent(ObserverCall.Log),
             CancellationToken.None
         );
         _ = RunAsync(position); // it reports its own failures
@@ -104,7 +104,7 @@ internal sealed partial class ObserverDispatcher(
         {
             try
             {
-                await foreach (var page in _grains.WatchAsync(EventLog.Observers, key: null, position, stopped))
+                await foreach (var page in _grains.WatchAsync(ObserverCall.Log, key: null, position, stopped))
                 {
                     foreach (var published in page.Events)
                         await CallAsync(published);

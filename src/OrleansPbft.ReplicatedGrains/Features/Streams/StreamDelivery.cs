@@ -28,22 +28,6 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     public static Task DeliverAsync(ReplicatedGrain instance, StreamItem item) =>
         new StreamDelivery(instance, item).DeliverAsync();
 
-    /// <summary>
-    /// Finds the <see cref="IAsyncObserver{T}"/> of a class that gets an item; null if there is none.
-    /// </summary>
-    public static Type? ObserverFor(GrainClass grain, string itemType)
-    {
-        var observed = ObserversOf(grain);
-        return observed is [var only]
-            ? only
-            : Array.Find(observed, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == itemType);
-    }
-
-    public static Type[] ObserversOf(GrainClass grain) =>
-        Array.FindAll(grain.Type.GetInterfaces(), static contract =>
-            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
-        );
-
     public StreamSubscriptionHandle<T> Create<T>() =>
         new ReplicatedSubscription<T>(_stream, observer => _resumed = () => DeliverTo(observer));
 
@@ -78,7 +62,7 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var chosen = ObserverFor(_grain.Class, item.Type)
+        var chosen = _grain.Class.Callbacks.ObserverFor(item.Type)
             ?? throw new OperationRejectedException(
                 $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
             );

@@ -11,6 +11,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Names">The parameter of each argument. The observer may have another version of the method.</param>
 internal sealed partial record ObserverCall(string Observer, string Interface, Payload[] Args, string[] Names)
 {
+    /// <summary>The name of the log of all such calls. The key of each event is the id of the observer's client.</summary>
+    public const string Log = "~observers";
+
     /// <summary>Leaves out the versions of assemblies, which may differ between replicas with the same code.</summary>
     public static string NameOf(Type contract) => Versions().Replace(contract.AssemblyQualifiedName!, "");
 
@@ -94,7 +97,7 @@ internal class ObserverProxy : DispatchProxy
 
         EventFeature.Append(
             GrainTransaction.Running.Transaction,
-            EventLog.Observers,
+            ObserverCall.Log,
             new(default, default, $"{Owner}", method.Name, new(call))
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));

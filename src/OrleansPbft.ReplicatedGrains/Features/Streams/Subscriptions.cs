@@ -12,7 +12,27 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Caller">
 /// The caller that made the subscription, whose right to read is checked for each item; null if there was no caller.
 /// </param>
-internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null);
+internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null)
+{
+    /// <summary>Describes why a class cannot receive the items; null if it can.</summary>
+    /// <inheritdoc cref="GrainCallbacks.Get" path="/exception"/>
+    public string? FindLoss(GrainClass grain)
+    {
+        if (OnNext is not null)
+            grain.Callbacks.Get(OnNext, parameters: 2);
+        else if (
+            !grain
+                .Type.GetInterfaces()
+                .Any(static contract =>
+                    contract.Namespace?.StartsWith("Orleans.Streams", StringComparison.Ordinal) == true
+                )
+        )
+            return "its class is no longer an IAsyncObserver.";
+        if (OnError is not null)
+            grain.Callbacks.Get(OnError, parameters: 1);
+        return null;
+    }
+}
 
 /// <summary>Which replicated grains subscribe to which streams.</summary>
 internal sealed class Subscriptions(ServiceState state)

@@ -6,6 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Identifies a stream, such as <c>payments/alice</c>. The name of its provider does not matter.</summary>
 internal readonly record struct StreamPath(string Namespace, string Key)
 {
+    public const string LogPrefix = "~stream:";
     public const string ProviderName = "OrleansPbft";
 
     private const int MaxNamespaceChars = 200;
@@ -15,7 +16,7 @@ internal readonly record struct StreamPath(string Namespace, string Key)
     /// <summary>
     /// The name of the <see cref="EventLog"/> that stores the items of all streams in this namespace.
     /// </summary>
-    public string Log => EventLog.Streams + Uri.EscapeDataString(Namespace);
+    public string Log => LogPrefix + Uri.EscapeDataString(Namespace);
 
     public StreamId Id => StreamId.Create(Namespace, Key);
 

@@ -1,0 +1,103 @@
+using Orleans.Streams;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An item of a stream, on its way to one subscriber.</summary>
+/// <param name="Name">The <see cref="StreamPath"/>.</param>
+/// <param name="Published">The item's position in its stream.</param>
+/// <param name="Type">The name of the stream's type argument.</param>
+/// <param name="Error">
+/// Null for the first delivery. If that delivery fails, the item is scheduled again with the error, for the
+/// subscriber's error handler.
+/// </param>
+internal sealed record StreamItem(
+    string Grain,
+    string Key,
+    string Name,
+    long Due,
+    EventPosition Position,
+    string Sender,
+    EventPosition Published,
+    string Type,
+    Payload Item,
+    string? Error = null
+) : QueuedWork(Grain, Key, Name, Due, Position, Sender)
+{
+    /// <summary>
+    /// If not null, this delivery also stands for the deliveries to the later explicit subscribers that the stream had
+    /// at this revision of the state. Each is scheduled when its predecessor leaves the queue, at the next position. So
+    /// the publisher writes the item once, however many grains subscribe.
+    /// </summary>
+    public long? SubscribersAsOf { get; init; }
+
+    public override string Method => nameof(IAsyncObserver<>.OnNextAsync);
+
+    public override string Channel => $"stream {Name}";
+
+    public override string Describe() => "delivery of a stream";
+
+    public override ScheduledWork? AfterFailure(Instant now, string error) =>
+        Error is null ? this with { Error = error } : null;
+
+    public override ScheduledWork? FindSuccessor(ServiceState state) => new Subscriptions(state).NextDelivery(this);
+
+    public override ScheduledWork OnDequeued(ServiceState state) => this with { SubscribersAsOf = null };
+
+    public override void Run(GrainTransaction transaction)
+    {
+        var (grain, path) = transaction.Classes.Resolve(Path);
+        var (sender, stream) = (GrainPath.Parse(Sender!), StreamPath.Parse(Name));
+        if (!Subscriptions.IsImplicit(grain, path, stream))
+        {
+            if (new Subscriptions(transaction.State).Find(stream, path) is not { } subscription)
+                return;
+            if (FindRefusal(transaction, sender!.Value.Name, stream, grain, subscription) is { } refusal)
+            {
+                if (Error is null)
+                    throw new OperationRejectedException(refusal);
+                sender = null; // the error handler runs, but must not learn which grain published
+            }
+        }
+
+        transaction.RunCallback(sender, instance => StreamDelivery.DeliverAsync(instance, this));
+    }
+
+    public override string? FindLoss(StoredStateCheck check) => check.FindLoss(Path, grain =>
+        {
+            if (Error is null && TypeAt(grain, check.State) is { } type)
+                check.Reader.ReadPayload(grain.Codecs.Of(type), Item, "its item");
+        });
+
+    /// <summary>
+    /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
+    /// </summary>
+    /// <remarks>
+    /// The client that made the grain subscribe may have chosen the stream. So the grain must not read more than that
+    /// client could.
+    /// </remarks>
+    private static string? FindRefusal(
+        GrainTransaction transaction,
+        string publisherName,
+        StreamPath stream,
+        GrainClass subscriber,
+        Subscription subscription
+    )
+    {
+        var publisher = transaction.Classes.Find(publisherName);
+        if (publisher?.AllowsSubscriber(subscriber) == true)
+            return null;
+        var reader = transaction.Readmit(subscription.Caller) is var (client, user)
+            ? user ?? transaction.Clients.Find(client)
+            : null;
+        return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
+            ? null
+            : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
+    }
+
+    /// <summary>The type as which the subscriber reads the item; null if only the subscriber's code could tell.</summary>
+    private Type? TypeAt(GrainClass subscriber, ServiceState state) =>
+        new Subscriptions(state).Find(StreamPath.Parse(Name), Path)?.OnNext is { } onNext
+            ? subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType
+            : subscriber.Callbacks.ObserverFor(Type)?.GenericTypeArguments[0];
+}
