@@ -34,7 +34,7 @@ internal sealed class ReplicatedGrainService(
     public const string TableName = ExportedEntry.GrainsTable;
 
     private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, state =>
-        GrainFeatures.ForBatches(state, classes)
+        GrainFeatures.ForBatches(state, classes, observer)
     );
 
     public string Name => TableName;
@@ -64,11 +64,11 @@ internal sealed class ReplicatedGrainService(
     /// <summary>The cluster's options, for checking stored data against its limits.</summary>
     public ProtocolOptions Options { get; set; } = new() { Cluster = new(4) };
 
-    public IReadOnlyDictionary<string, int> Waiting => _applier.Waiting;
+    public IReadOnlyDictionary<string, int> Waiting => Feature<OutboxBacklog>().Waiting;
 
     public WaitingWork? OldestWork => _applier.OldestWork;
 
-    public WaitingWork? OldestRequest => _applier.OldestRequest;
+    public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
 

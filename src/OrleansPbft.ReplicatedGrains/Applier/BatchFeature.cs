@@ -18,4 +18,8 @@ internal abstract class BatchFeature
 
     /// <summary>When the feature needs a poll, in microseconds of agreed time; null for never. It changes no result.</summary>
     public abstract long? NextDue(MemberKeys members);
+
+    /// <summary>Returns a step that runs no grain, and takes a poll's operation in place of scheduled work; null for none.</summary>
+    /// <remarks>The runner runs the step. The applier asks too, to tell which item a failed operation has tried.</remarks>
+    public virtual Func<OperationEffects>? FindCleanup(MemberKeys members, Instant now) => null;
 }

@@ -1,12 +1,11 @@
-using System.Collections.Immutable;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Keeps a replica's table of the grains, and tells the silo what the agreed outcomes mean for subscribers, polls and the
-/// outbox. It knows no grain class, so a replay needs no code of the application.
+/// Keeps a replica's table of the grains, and tells the silo what the agreed outcomes mean for subscribers and polls.
+/// It knows no grain class, so a replay needs no code of the application.
 /// </summary>
 /// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
 internal sealed class GrainOutcomeApplier(
@@ -24,9 +23,7 @@ internal sealed class GrainOutcomeApplier(
     private bool _hasAllChanged;
     private Instant _lastCalledAt;
     private OperationEffects _batchEffects; // of the operations that the current batch has applied so far
-    private volatile ImmutableSortedDictionary<string, int> _waiting = ImmutableSortedDictionary<string, int>.Empty;
     private volatile WaitingWork? _oldestWork;
-    private volatile WaitingWork? _oldestRequest;
 
     public StateTable State => store.State;
 
@@ -42,14 +39,10 @@ internal sealed class GrainOutcomeApplier(
     /// <summary>Counts how often the table was replaced.</summary>
     public int Restores { get; private set; }
 
-    /// <summary>The members to which grains can send outbox requests.</summary>
+    /// <summary>The members of the current epoch.</summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
-    public IReadOnlyDictionary<string, int> Waiting => _waiting;
-
     public WaitingWork? OldestWork => _oldestWork;
-
-    public WaitingWork? OldestRequest => _oldestRequest;
 
     /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
     public bool WasLastPrivileged { get; private set; }
@@ -57,16 +50,11 @@ internal sealed class GrainOutcomeApplier(
     /// <summary>Names the scheduled work that has last failed without an outcome; null for none. Only for reports.</summary>
     public string? LastDiscarded { get; private set; }
 
-    /// <summary>
-    /// When the next poll for scheduled work is needed, in microseconds on the replicated clock; null if nothing is
-    /// scheduled. A poll is due at once if outbox requests wait for a former member, because the poll ends that wait.
-    /// </summary>
+    /// <summary>When the next poll is needed, in microseconds of agreed time; null if nothing is scheduled.</summary>
     private long? NextDue =>
-        _waiting.Keys.Except(Members.Names).Any()
-            ? 0
-            : new[] { new Reminders(Values).FirstDue, CallIds.PollDue }
-                .Concat(Features.Select(feature => feature.NextDue(Members)))
-                .Min();
+        new[] { new Reminders(Values).FirstDue, CallIds.PollDue }
+            .Concat(Features.Select(feature => feature.NextDue(Members)))
+            .Min();
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
@@ -79,7 +67,6 @@ internal sealed class GrainOutcomeApplier(
             feature.OnRestored();
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
-        OnOutboxChanged();
         _oldestWork = new Reminders(Values).Oldest;
         clock?.OnScheduled(store.MayHaveHidden ? 0 : NextDue);
         return true;
@@ -102,10 +89,11 @@ internal sealed class GrainOutcomeApplier(
         if (!WorkScheduler.IsPoll(operation))
             return;
         _lastCalledAt = context.Timestamp;
-        Follow(new(OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.ChangedOutbox, []));
-        var scheduler = new WorkScheduler(Values, Members, context);
+        Follow(new(OperationEffects.Polled | OperationEffects.RanScheduled, []));
+        var scheduler = new WorkScheduler(Values, Features, Members, context);
         if (scheduler.FindNext() is not { } work)
             return;
+        _batchEffects |= work.Effects;
         LastDiscarded = $"{work.Path}.{work.Name}";
         if (scheduler.Discard(work))
             observer?.OnFailed(
@@ -131,8 +119,6 @@ internal sealed class GrainOutcomeApplier(
         foreach (var feature in Features)
             _batchEffects |= feature.EndBatch(_batchEffects, _lastCalledAt);
         clock?.OnScheduled(CallIds.PollDue);
-        if (_batchEffects.HasFlag(OperationEffects.ChangedOutbox))
-            OnOutboxChanged();
 
         // Finding the next due work takes several scans, so that is done once for the whole batch.
         if (_batchEffects.HasFlag(OperationEffects.Polled))
@@ -164,13 +150,6 @@ internal sealed class GrainOutcomeApplier(
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
-
-    private void OnOutboxChanged()
-    {
-        var outbox = new OutboxStore(Values);
-        (_waiting, _oldestRequest) = (outbox.Waiting, outbox.Oldest);
-        observer?.OnOutboxChanged();
-    }
 
     private void Follow(OperationNotes notes)
     {

@@ -12,7 +12,6 @@ internal sealed class KnownTypes(GrainClass grain)
 {
     private readonly ConcurrentDictionary<(string Name, string? Namespace), Type?> _events = [];
     private readonly ConcurrentDictionary<string, Type?> _items = [];
-    private readonly ConcurrentDictionary<string, Type?> _requests = [];
 
     /// <summary>Loads a referenced assembly only when a search gets that far.</summary>
     private IEnumerable<Assembly> Assemblies =>
@@ -23,7 +22,7 @@ internal sealed class KnownTypes(GrainClass grain)
             .SelectMany(static assembly => LoadReferences(assembly).Prepend(assembly))
             .Distinct();
 
-    private IEnumerable<Type> OfApplication =>
+    public IEnumerable<Type> OfApplication =>
         Assemblies.Where(static assembly => !TypeNames.IsOfPlatform(assembly)).SelectMany(LoadTypes);
 
     /// <summary>
@@ -40,16 +39,6 @@ internal sealed class KnownTypes(GrainClass grain)
         _events.GetOrAdd((name, @namespace), _ =>
             OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, name, @namespace))
         );
-
-    /// <summary>Returns null if there is no such class.</summary>
-    public Type? Find(OutboxRequest request)
-    {
-        if (request.Class is { } name)
-            return Find(name) is { } generic && OutboxHandler.NameOf(generic) == request.Name ? generic : null;
-        return _requests.GetOrAdd(request.Name, _ =>
-            OfApplication.FirstOrDefault(type => OutboxHandler.NameOf(type) == request.Name)
-        );
-    }
 
     /// <summary>Finds a class by its <see cref="NameOf"/>; null if there is none, or if it is anonymous.</summary>
     public Type? Find(string name) => _items.GetOrAdd(name, static (name, known) => known.Search(name), this);

@@ -45,18 +45,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
             ),
             nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
             nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
-            nameof(GrainCall.IsWaiting) => Write(
-                new OutboxStore(transaction.State).Find(Argument<Guid>(0))?.Waiting.Contains(Required<string>(1))
-                    == true
-            ),
-            nameof(GrainCall.Answer) when MayWrite => Write(
-                new OutboxStore(transaction.State).Answer(
-                    transaction,
-                    Argument<Guid>(0),
-                    Required<MemberAnswer>(1),
-                    Required<byte[]>(2)
-                )
-            ),
             nameof(GrainCall.ReadHistory) when Required<string>(0) == RoleCalls.HistorySubject => HistoryJson.Encode(
                 _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2))
             ),

@@ -51,6 +51,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>The open snapshot, with the writes of the calls so far.</summary>
     public ServiceState State => field ??= new(_store, GrainMeter.ChargeLoaded);
 
+    private BatchFeature[] BatchFeatures => field ??= GrainFeatures.ForBatches(State, classes, observer: null);
+
     private SchemaStore Schemas => field ??= new(State, classes);
 
     public void Open(StateTable snapshot)
@@ -159,8 +161,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var size = State.Size;
         var result = Execute(call, request, ordered.Context.Client);
 
-        // An outbox answer is exempt from the quota, because its request was accepted earlier.
-        if (request is not { Grain: "", Call: nameof(GrainCall.Answer) } && !ordered.IsExemptFromQuota)
+        if (!ordered.IsExemptFromQuota)
             GrainQuota.Require(call, size, call.Start);
         return CompleteCall(call, request, result);
     }
@@ -239,18 +240,18 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             return Complete(call, True, name: default);
         }
 
-        var scheduler = new WorkScheduler(State, Settings.Members, ordered.Context);
+        var scheduler = new WorkScheduler(State, BatchFeatures, Settings.Members, ordered.Context);
         if (scheduler.FindNext() is not { } due)
         {
-            var hasRun = scheduler.TryEndOrphan();
-            ordered.Effects = hasRun ? Ran | OperationEffects.ChangedOutbox : OperationEffects.Polled;
-            var tried = Complete(call, hasRun ? True : False, name: default);
+            var cleanup = scheduler.FindCleanup();
+            ordered.Effects = cleanup is null ? OperationEffects.Polled : Ran | cleanup();
+            var tried = Complete(call, cleanup is null ? False : True, name: default);
             return tried with { IsIdle = tried.Changes is [] };
         }
 
         var work = scheduler.Take(due);
         var taken = State.Save();
-        var effects = ordered.Effects = work is OutboxCallback ? Ran | OperationEffects.ChangedOutbox : Ran;
+        var effects = ordered.Effects = Ran | work.Effects;
         try
         {
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)

@@ -27,8 +27,11 @@ internal static class GrainFeatures
         ];
 
     /// <summary>Creates the halves that run after ordering, in the order of their writes.</summary>
-    public static BatchFeature[] ForBatches(ServiceState state, GrainClasses classes) =>
-        [new HistorySweeper(state), new IndexBacklog(state, classes.Indexes)];
+    public static BatchFeature[] ForBatches(
+        ServiceState state,
+        GrainClasses classes,
+        IGrainServiceObserver? observer
+    ) => [new OutboxBacklog(state, observer), new HistorySweeper(state), new IndexBacklog(state, classes.Indexes)];
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>
     public static RowKind? KindOf(string key) => key is ['~', ..] ? Array.Find(Rows, kind => kind.Includes(key)) : null;

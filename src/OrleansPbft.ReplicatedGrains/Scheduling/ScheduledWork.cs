@@ -19,6 +19,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>The method that runs. The name of a reminder or a stream is data, and selects no method.</summary>
     public virtual string Method => Name;
 
+    /// <summary>What a poll has done by taking the work out of its queue, beside running it.</summary>
+    public virtual OperationEffects Effects => OperationEffects.None;
+
     /// <summary>Names the FIFO channel in which the work keeps its order; null if it needs none.</summary>
     public virtual string? Channel => null;
 
@@ -217,41 +220,4 @@ internal sealed record OneWayCall(
         {
             grain.Get(Name).Method.ReadArguments(Args, check.Reader);
         });
-}
-
-/// <summary>
-/// The result of a request of the <see cref="GrainOutbox"/>, on its way back to the grain. The callback is retried
-/// until it succeeds.
-/// </summary>
-/// <param name="Name">The name of the grain's method.</param>
-/// <param name="Answers">
-/// The equal answers that decided the request; empty if it expired or the members disagreed.
-/// </param>
-internal sealed record OutboxCallback(
-    string Grain,
-    string Key,
-    string Name,
-    long Due,
-    EventPosition Position,
-    Guid Id,
-    OutboxStatus Status,
-    StoredAnswer[] Answers,
-    int Failures = 0
-) : QueuedWork(Grain, Key, Name, Due, Position, null)
-{
-    public override string Describe() => "callback of the outbox";
-
-    public override void Run(GrainTransaction transaction) =>
-        transaction.RunCallback(sender: null, instance => GrainOutbox.Deliver(instance, this));
-
-    public override string? FindLoss(StoredStateCheck check) =>
-        check.FindLoss(Path, grain => check.ReadAnswers(grain, Name, Answers));
-
-    public override ScheduledWork AfterFailure(Instant now, string error) =>
-        this with
-        {
-            Due = RetryAt(now, Failures),
-            WaitingSince = WaitingSince ?? Due,
-            Failures = Failures + 1,
-        };
 }

@@ -8,7 +8,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Chooses the scheduled work for one operation of a poll, and moves that work through its queues (ADR 0065). It runs no
 /// grain, so a replica that only applies outcomes can tell which item a failed operation has tried.
 /// </summary>
-internal sealed class WorkScheduler(ServiceState state, MemberKeys members, OperationContext context)
+internal sealed class WorkScheduler(
+    ServiceState state,
+    BatchFeature[] features,
+    MemberKeys members,
+    OperationContext context
+)
 {
     /// <summary>The most operations in a silo's poll.</summary>
     public const int MaxPollItems = 100;
@@ -18,13 +23,12 @@ internal sealed class WorkScheduler(ServiceState state, MemberKeys members, Oper
     private static readonly byte[] EncodedPoll = GrainCall.Remind.Encode();
 
     private readonly Reminders _scheduled = new(state);
-    private readonly OutboxStore _outbox = new(state);
 
     private Instant Now => context.Timestamp;
 
     public static bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedPoll);
 
-    /// <summary>Returns the item whose turn it is; null if none is due, or <see cref="TryEndOrphan"/> has the turn.</summary>
+    /// <summary>Returns the item whose turn it is; null if none is due, or <see cref="FindCleanup"/> has the turn.</summary>
     /// <remarks>
     /// An item that fails without an outcome ends its poll. So while other work is due, the suspect lanes get only the
     /// first operation of every other poll.
@@ -33,19 +37,14 @@ internal sealed class WorkScheduler(ServiceState state, MemberKeys members, Oper
     {
         if (context.IndexInRequest == 0 && !_scheduled.WasLastPollSuspect && _scheduled.FindSuspect(Now) is { } suspect)
             return suspect;
-        if (context.IndexInRequest < MaxPollItems / 2 && _outbox.FindOrphan(members) is not null)
+        if (context.IndexInRequest < MaxPollItems / 2 && FindCleanup() is not null)
             return null;
         return _scheduled.FindDue(Now) ?? _scheduled.FindSuspect(Now);
     }
 
-    /// <summary>Lets one outbox request stop waiting for a former member. Returns false if none waits so.</summary>
-    public bool TryEndOrphan()
-    {
-        if (_outbox.FindOrphan(members) is not var (orphan, member))
-            return false;
-        _outbox.StopWaiting(orphan, member, Now);
-        return true;
-    }
+    /// <inheritdoc cref="BatchFeature.FindCleanup"/>
+    public Func<OperationEffects>? FindCleanup() =>
+        features.Select(feature => feature.FindCleanup(members, Now)).FirstOrDefault(static found => found is not null);
 
     /// <summary>Takes the item that <see cref="FindNext"/> has returned out of its queue.</summary>
     /// <inheritdoc cref="Dequeue" path="/returns"/>
@@ -128,11 +127,6 @@ internal sealed class WorkScheduler(ServiceState state, MemberKeys members, Oper
         if (work.FindSuccessor(state) is { } next)
             _scheduled.Add(next, Now);
         _scheduled.Take(work, Now);
-
-        // Answered outbox requests are removed at once. So if this callback's request still exists, the callback is due
-        // because the request has timed out. No late answer may be accepted, even if the callback fails.
-        if (work is OutboxCallback callback && _outbox.Find(callback.Id) is { } expired)
-            _outbox.Remove(expired);
         return work.OnDequeued(state);
     }
 }

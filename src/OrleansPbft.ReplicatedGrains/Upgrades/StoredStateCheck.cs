@@ -98,15 +98,6 @@ internal sealed class StoredStateCheck(
         foreach (var feature in features)
             feature.FindLosses(check);
 
-        foreach (var request in new OutboxStore(values).All)
-        {
-            if (check.FindLoss(new(request.Grain, request.Key), grain => check.FindLoss(grain, request)) is { } loss)
-                losses.TryAdd(
-                    request.Grain,
-                    $"{request.Grain}/{request.Key} has the waiting request {request.Name}, but {loss}"
-                );
-        }
-
         return [.. losses.Values];
     }
 
@@ -147,11 +138,6 @@ internal sealed class StoredStateCheck(
                 : $"its key must be {prefix}{facet.KeyOfEntry?.Invoke(value!) ?? $"{first} to {last}"}.";
         });
 
-    /// <summary>
-    /// Returns null, meaning no loss. The check is the evaluation of the argument, which throws on failure.
-    /// </summary>
-    private static string? Passes<T>(T _) => null;
-
     /// <summary>Describes why the current classes lack a grain's class, or why some code fails with that class.</summary>
     public string? FindLoss(GrainPath path, Action<GrainClass> read) => FindLoss(path, grain =>
         {
@@ -185,21 +171,6 @@ internal sealed class StoredStateCheck(
     {
         for (var work = first; work is not null; work = work.FindSuccessor(State))
             yield return work;
-    }
-
-    private string? FindLoss(GrainClass grain, OutboxRequest request)
-    {
-        ReadAnswers(grain, request.Callback, request.Answers);
-        return grain.KnownTypes.Find(request) is { } type
-            ? Passes(Reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that"))
-            : $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
-    }
-
-    public void ReadAnswers(GrainClass grain, string callback, StoredAnswer[] answers)
-    {
-        var codec = OutboxStore.CallbackOf(grain, callback).Answer;
-        foreach (var answer in answers.Where(static answer => answer.Error is null))
-            Reader.ReadPayload(codec, answer.Value, "its answer");
     }
 
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)

@@ -22,6 +22,7 @@ public sealed class WorkOrderTests
 
         var scheduler = new WorkScheduler(
             state,
+            features: [],
             MemberKeys.None,
             default(OperationContext) with
             {

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -5,10 +6,72 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Takes the answers of members to the requests of the <see cref="GrainOutbox"/>.</summary>
 internal sealed class OutboxFeature : CallFeature
 {
+    private readonly Dictionary<(GrainClass Grain, string Name), Type?> _requestTypes = [];
+
     public override RowKind[] Rows =>
         [
             new(OutboxStore.ById, OnImport.Refuse, Recovery: OnRecovery.Report),
             new(OutboxStore.ByMember, OnImport.Rebuild),
             new(OutboxStore.Counts, OnImport.Rebuild),
         ];
+
+    public static void ReadAnswers(StoredStateCheck check, GrainClass grain, string callback, StoredAnswer[] answers)
+    {
+        var codec = OutboxStore.CallbackOf(grain, callback).Answer;
+        foreach (var answer in answers.Where(static answer => answer.Error is null))
+            check.Reader.ReadPayload(codec, answer.Value, "its answer");
+    }
+
+    public override byte[]? TryAnswer(BuiltInCall call) =>
+        call.Name switch
+        {
+            nameof(GrainCall.IsWaiting) => ServiceJson.Encode(
+                new OutboxStore(call.Transaction.State)
+                    .Find(call.Argument<Guid>(0))
+                    ?.Waiting.Contains(call.Required<string>(1)) == true
+            ),
+            nameof(GrainCall.Answer) when call.MayWrite => ServiceJson.Encode(
+                new OutboxStore(call.Transaction.State).Answer(
+                    call.Transaction,
+                    call.Argument<Guid>(0),
+                    call.Required<MemberAnswer>(1),
+                    call.Required<byte[]>(2)
+                )
+            ),
+            _ => null,
+        };
+
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var request in new OutboxStore(check.State).All)
+        {
+            if (check.FindLoss(new(request.Grain, request.Key), grain => FindLoss(check, grain, request)) is { } loss)
+                check.Losses.TryAdd(
+                    request.Grain,
+                    $"{request.Grain}/{request.Key} has the waiting request {request.Name}, but {loss}"
+                );
+        }
+    }
+
+    private string? FindLoss(StoredStateCheck check, GrainClass grain, OutboxRequest request)
+    {
+        ReadAnswers(check, grain, request.Callback, request.Answers);
+        if (FindType(grain, request) is not { } type)
+            return $"its class is gone. If the class was renamed, give it [Alias(\"{request.Name}\")].";
+        check.Reader.ReadPayload(grain.Codecs.Of(type), request.Data, "that");
+        return null;
+    }
+
+    private Type? FindType(GrainClass grain, OutboxRequest request)
+    {
+        if (request.Class is { } name)
+            return grain.KnownTypes.Find(name) is { } generic && OutboxHandler.NameOf(generic) == request.Name
+                ? generic
+                : null;
+        if (!_requestTypes.TryGetValue((grain, request.Name), out var found))
+            _requestTypes[(grain, request.Name)] = found = grain.KnownTypes.OfApplication.FirstOrDefault(type =>
+                OutboxHandler.NameOf(type) == request.Name
+            );
+        return found;
+    }
 }

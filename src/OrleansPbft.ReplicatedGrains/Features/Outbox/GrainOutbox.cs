@@ -150,29 +150,6 @@ public sealed class GrainOutbox
         TimeSpan timeout
     ) => Send([.. Members], new ClusterSize(Members.Count).WeakQuorum, request, callback, timeout);
 
-    internal static Task Deliver(ReplicatedGrain instance, OutboxCallback callback)
-    {
-        var grain = instance.Activation;
-        var (method, codec) = OutboxStore.CallbackOf(grain.Class, callback.Name);
-        var first = callback.Answers.FirstOrDefault();
-        var answer = first is { Error: null }
-            ? grain.Transaction.Reader.ReadPayload(codec, first.Value, "The answer")
-            : null;
-        string[] members = [.. callback.Answers.Select(static reply => reply.Member)];
-        return GrainCallbacks.Invoke(
-            method,
-            instance,
-            Activator.CreateInstance(
-                method.GetParameters()[0].ParameterType,
-                callback.Id,
-                callback.Status,
-                answer,
-                first?.Error,
-                members
-            )
-        );
-    }
-
     private Guid Send<TAnswer>(
         string[] members,
         int needed,

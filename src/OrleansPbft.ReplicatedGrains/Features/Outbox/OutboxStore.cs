@@ -183,6 +183,7 @@ internal sealed class OutboxStore(ServiceState state)
         if (answer.Text.Length > maxChars)
             throw new OperationRejectedException($"The answer has more than {maxChars} characters.");
         var answers = Normalize(transaction, request, answer);
+        transaction.Ordered.IsExemptFromQuota = true; // the request was accepted earlier
         transaction.Ordered.Effects |= OperationEffects.ChangedOutbox | OperationEffects.Scheduled;
         StopWaiting(request with { Answers = answers }, answer.Member, transaction.Timestamp);
         return true;
