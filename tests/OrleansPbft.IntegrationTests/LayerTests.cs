@@ -32,7 +32,7 @@ public sealed partial class LayerTests
         ),
         ["ReplicatedGrains"] = (
             Client,
-            ". Applier Calls Classes CompilerServices Execution Features Roles Scheduling Schemas Serialization "
+            ". Applier Calls Classes CompilerServices Execution Features Roles Scheduling Serialization "
                 + "Storage Upgrades | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),

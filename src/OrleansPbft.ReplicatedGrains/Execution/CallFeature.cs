@@ -26,6 +26,12 @@ internal abstract class CallFeature
     /// <exception cref="OperationRejectedException">The call must fail.</exception>
     public virtual void AfterCall(RunningCall call) { }
 
+    /// <summary>An ordered call has recorded that these members of a class's records now have another form.</summary>
+    public virtual void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members) { }
+
+    /// <summary>True if scheduled work has failed for a cause that an upgrade can remove. The work is then kept.</summary>
+    public virtual bool MustWait(RunningCall call) => false;
+
     /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
     public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
 
@@ -34,6 +40,9 @@ internal abstract class CallFeature
 
     /// <summary>Predicts the rows for calls of some grains. It runs on any thread, and has no state.</summary>
     public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
+
+    /// <summary>Begins the check of new classes, before any stored value is read.</summary>
+    public virtual void BeginCheck(StoredStateCheck check) { }
 
     /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>
     public virtual void FindLosses(StoredStateCheck check) { }
@@ -46,4 +55,7 @@ internal abstract class CallFeature
 
     /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
     public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;
+
+    /// <summary>An import has checked all rows.</summary>
+    public virtual void EndChecking(GrainImport import) { }
 }

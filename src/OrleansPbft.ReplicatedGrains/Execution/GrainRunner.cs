@@ -20,7 +20,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly OrderedStore _store = new();
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
-    private readonly HashSet<SchemaUse> _recorded = []; // caches what the schemas of this snapshot cover
     private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
     private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
     private bool _hasCurrentIndexes; // likewise for the catalog of indexes
@@ -62,7 +61,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         _mayHaveOutdatedSchemas |= Settings.Restores != restores;
         _isFirstCall = true;
         Features = GrainFeatures.ForCalls();
-        _recorded.Clear();
         _hasCurrentSchemas = false;
         _hasCurrentIndexes = false;
         _hasFollowedClasses = false;
@@ -115,7 +113,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                     ? ServiceJson.Encode(classes.Contracts)
                     : Execute(call, query, client)
             );
-            RecordSchemas(call, ordered: null);
+            foreach (var feature in Features)
+                feature.AfterCall(call);
         }
         catch (Exception failure)
         {
@@ -267,7 +266,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             State.RollbackTo(taken);
-            var isKept = ordered.MustWait || NeedsAnotherVersion(call, work);
+            var isKept = MustWait(call, work);
             State.RollbackTo(taken); // reading arguments may have run constructors
             call.Reset(effects);
             call.Steps += GrainPrices.StepsPerFailure;
@@ -294,16 +293,16 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     }
 
     /// <summary>
-    /// True if failed work has met a class that conflicts with its schema, or is a one-way call that this version cannot
-    /// read. Calls go on after the check of an upgrade, so that check cannot rule out either.
+    /// True if failed work cannot run yet, for example because this version cannot read a one-way call. Calls go on after
+    /// the check of an upgrade, so that check cannot rule this out.
     /// </summary>
-    private bool NeedsAnotherVersion(RunningCall call, ScheduledWork work)
+    private bool MustWait(RunningCall call, ScheduledWork work)
     {
-        if (call.SchemaUses.Exists(use => Schemas.IsBlocked(use.Grain)))
-            return true;
-        return work is OneWayCall
-            && call.InTransaction(caller: null, transaction =>
-                work.FindLoss(new(transaction, options, checkEnum: null)) is not null
+        return call.Ordered!.MustWait
+            || Array.Exists(Features, feature => feature.MustWait(call))
+            || (
+                work is OneWayCall
+                && call.InTransaction(caller: null, transaction => work.FindLoss(new(transaction, options)) is not null)
             );
     }
 
@@ -378,11 +377,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         foreach (var feature in Features)
             feature.AfterCall(call);
-        RecordSchemas(call, ordered);
         var tried =
-            _mayHaveOutdatedSchemas && !_hasCurrentSchemas
-                ? EncodeWithSchemas(call, ordered, result)
-                : Encode(call, result);
+            _mayHaveOutdatedSchemas && !_hasCurrentSchemas ? EncodeWithSchemas(call, result) : Encode(call, result);
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
             && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
@@ -402,27 +398,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return tried;
     }
 
-    private void RecordSchemas(RunningCall call, GrainOperation? ordered)
-    {
-        var cost = State.Cost;
-        var hasWritten = ordered is not null && State.Revision != call.Start.Revision;
-        var revision = State.Revision;
-        foreach (var use in call.SchemaUses)
-        {
-            // A schema that this call writes may still be rolled back.
-            if (!_recorded.Contains(use) && Schemas.Record(use, ordered, hasWritten) && State.Revision == revision)
-                _recorded.Add(use);
-        }
-
-        call.WaiveCostSince(cost);
-    }
-
     /// <summary>Lets an outcome that has room also update the schemas of other classes.</summary>
-    private TriedCall EncodeWithSchemas(RunningCall call, GrainOperation ordered, ReadOnlyMemory<byte> result)
+    private TriedCall EncodeWithSchemas(RunningCall call, ReadOnlyMemory<byte> result)
     {
         var own = State.Save();
         var cost = State.Cost;
-        Schemas.UpdateOutdated(ordered, options.MaxOutcomeBytes / 2);
+        Schemas.UpdateOutdated(call, options.MaxOutcomeBytes / 2);
         call.WaiveCostSince(cost);
         var tried = Encode(call, result);
         if (tried.Outcome.Length <= options.MaxOutcomeBytes)

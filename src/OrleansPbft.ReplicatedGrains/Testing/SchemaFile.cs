@@ -21,7 +21,7 @@ internal static class SchemaFile
                 classes,
                 grain,
                 recorded.Find(schema => schema.Key == grain.Name),
-                MessageSlot.DeclaredBy(grain).Concat(MessageSlot.In(store.Find(grain)))
+                MessageSlot.DeclaredBy(grain).Concat(store.Find(grain)?.Slots ?? [])
             ))
             .ToArray();
         var gone = recorded

@@ -73,8 +73,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return;
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
             _hidden.Add(entry.KeySpan[1..].ToArray());
-        else if (kind?.Import == OnImport.Merge)
-            new SchemaStore(State, classes).Import(text, entry.Value);
         else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
             store.Put(entry.KeySpan, entry.Value.Span);
         else if (!text.StartsWith('~') || kind?.Import == OnImport.Copy)
@@ -106,11 +104,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             save();
         }
 
-        var schemas = new SchemaStore(State, classes);
-        if (schemas.FindConflicts().FirstOrDefault().Conflicts is { } conflicts)
+        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        var check = new StoredStateCheck(transaction, options);
+        Array.ForEach(_features, feature => feature.BeginCheck(check));
+        if (check.Losses.Values.FirstOrDefault() is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
-        _checkEnum = schemas.CreateEnumCheck();
-
+        _checkEnum = check.CheckEnum;
         Array.ForEach(_features, feature => feature.EndWriting(this));
     }
 
@@ -123,7 +122,11 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return;
         var key = Missing.Key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
-        var check = new StoredStateCheck(transaction, options, _checkEnum, remedy: "", Missing) { Rewritten = [] };
+        var check = new StoredStateCheck(transaction, options, remedy: "", Missing)
+        {
+            CheckEnum = _checkEnum,
+            Rewritten = [],
+        };
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
                 ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
@@ -148,8 +151,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             Rewrite(key, name, current);
     }
 
-    /// <summary>Records the schemas, after the second pass.</summary>
-    public void EndChecking() => new SchemaStore(State, classes).RecordImported(Missing);
+    /// <summary>Completes the state after the second pass.</summary>
+    public void EndChecking() => Array.ForEach(_features, feature => feature.EndChecking(this));
 
     /// <summary>Reads a record of this library. People write such lines, so it is strict JSON, without a null for a name.</summary>
     public static T Read<T>(ReadOnlyMemory<byte> value) =>

@@ -8,11 +8,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
 /// </summary>
 /// <param name="options">The cluster's options; null for the defaults.</param>
-/// <param name="checkEnum">See <see cref="ValueReader.CheckEnum"/>.</param>
 internal sealed class StoredStateCheck(
     GrainTransaction transaction,
     ProtocolOptions? options,
-    Action<Type, string>? checkEnum,
     string remedy = StoredStateCheck.Remedy,
     MissingMembers? missing = null
 )
@@ -36,7 +34,10 @@ internal sealed class StoredStateCheck(
 
     public GrainTransaction Transaction => transaction;
 
-    public ValueReader Reader { get; } = new(transaction, IsExact: true) { Missing = missing, CheckEnum = checkEnum };
+    /// <inheritdoc cref="ValueReader.CheckEnum"/>
+    public Action<Type, string>? CheckEnum { get; set; }
+
+    public ValueReader Reader => new(transaction, IsExact: true) { Missing = missing, CheckEnum = CheckEnum };
 
     public ServiceState State => transaction.State;
 
@@ -68,11 +69,9 @@ internal sealed class StoredStateCheck(
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
         var features = GrainFeatures.ForCalls();
-        var schemas = new SchemaStore(values, classes);
-        var check = new StoredStateCheck(scan, options, schemas.CreateEnumCheck());
+        var check = new StoredStateCheck(scan, options);
         var losses = check.Losses;
-        foreach (var (grain, conflicts) in schemas.FindConflicts())
-            losses.Add(grain, conflicts);
+        Array.ForEach(features, feature => feature.BeginCheck(check));
         // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
         // outside of ASCII come after those.
         var records = values

@@ -12,6 +12,12 @@ internal sealed class FeedFeature : CallFeature
 
     public override void AfterCall(RunningCall call) => FeedOf(call)?.Record(call.Ordered!, call.Start);
 
+    public override void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members)
+    {
+        if (grain.IsFed)
+            new ChangeFeed(call.State, call.Classes).Invalidate(grain, members, call.Ordered!);
+    }
+
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name switch
         {

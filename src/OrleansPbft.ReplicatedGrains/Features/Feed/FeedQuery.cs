@@ -32,7 +32,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         foreach (var grain in sources.Select(static source => source.Grain).Distinct())
             new SchemaStore(transaction.State, transaction.Classes).Record(
                 new(grain),
-                transaction.Kind == InvocationKind.Read ? null : transaction.Ordered,
+                transaction.Call!,
                 hasWritten: false
             );
         var isForeign = seen is { } position && _log.FindRefusal(key: null, position) is { IsForeign: true };

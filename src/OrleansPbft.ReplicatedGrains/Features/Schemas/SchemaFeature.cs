@@ -5,5 +5,47 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Records the schemas that calls rely on, and compares new classes with them (ADR 0074).</summary>
 internal sealed class SchemaFeature : CallFeature
 {
+    private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover
+
     public override RowKind[] Rows => [new(SchemaStore.Prefix, OnImport.Merge)];
+
+    public override void AfterCall(RunningCall call)
+    {
+        var (cost, revision) = (call.State.Cost, call.State.Revision);
+        var hasWritten = call.Ordered is not null && revision != call.Start.Revision;
+        foreach (var use in call.SchemaUses)
+        {
+            // A schema that this call writes may still be rolled back.
+            if (
+                !_recorded.Contains(use)
+                && new SchemaStore(call.State, call.Classes).Record(use, call, hasWritten)
+                && call.State.Revision == revision
+            )
+                _recorded.Add(use);
+        }
+
+        call.WaiveCostSince(cost);
+    }
+
+    public override bool MustWait(RunningCall call) =>
+        call.SchemaUses.Exists(use => new SchemaStore(call.State, call.Classes).IsBlocked(use.Grain));
+
+    public override void BeginCheck(StoredStateCheck check)
+    {
+        var schemas = new SchemaStore(check.State, check.Classes);
+        foreach (var (grain, conflicts) in schemas.FindConflicts())
+            check.Losses.Add(grain, conflicts);
+        check.CheckEnum = schemas.CreateEnumCheck();
+    }
+
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix != SchemaStore.Prefix)
+            return false;
+        new SchemaStore(import.State, import.Classes).Import(key, value);
+        return true;
+    }
+
+    public override void EndChecking(GrainImport import) =>
+        new SchemaStore(import.State, import.Classes).RecordImported(import.Missing);
 }

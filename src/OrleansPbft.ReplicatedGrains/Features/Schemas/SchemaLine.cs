@@ -3,33 +3,6 @@ using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What a <see cref="SchemaLine"/> describes. The lines of a grain are sorted in this order.</summary>
-internal enum SchemaKind
-{
-    Grain,
-    Fields,
-    State,
-    List,
-    Queue,
-    Set,
-    Dictionary,
-    Call,
-    Callback,
-    Observer,
-    Event,
-    Result,
-    Tuple,
-    Retired,
-    Class,
-    Enum,
-    Flags,
-    Member,
-    Derived,
-    Value,
-    Parameter,
-    Was,
-}
-
 /// <summary>
 /// One line of a schema, such as <c>member 0 name=cents type=int64</c>, with the lines that are indented below it. A
 /// <i>schema</i> says what the stored bytes of one grain type mean (ADR 0074, docs/reference/stored-format.md).
@@ -51,6 +24,10 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
     public string Key => key;
 
     public List<SchemaLine> Children { get; init; } = [];
+
+    /// <summary>The messages that the schema of a grain type describes.</summary>
+    public IEnumerable<MessageSlot> Slots =>
+        Children.Where(static line => line.IsMessage).Select(static line => new MessageSlot(line.Kind, line.Key));
 
     /// <summary>The name in the code.</summary>
     public string Name

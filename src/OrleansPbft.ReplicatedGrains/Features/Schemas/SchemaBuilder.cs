@@ -4,38 +4,6 @@ using Orleans.Streams;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// A kind of message that a grain class stores: the arguments of a one-way method, the input of a callback or a stream
-/// observer, the kept result of a method, or a class of events, stream items or outbox requests.
-/// </summary>
-internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
-{
-    public static MessageSlot OfEvent(Type type) => new(SchemaKind.Event, KnownTypes.NameOf(type));
-
-    public static IEnumerable<MessageSlot> In(SchemaLine? schema) =>
-        schema
-            ?.Children.Where(static line => line.IsMessage)
-            .Select(static line => new MessageSlot(line.Kind, line.Key))
-        ?? [];
-
-    /// <summary>Lists the slots that a class's signatures show. Only running its code shows the classes of events.</summary>
-    public static IEnumerable<MessageSlot> DeclaredBy(GrainClass grain) =>
-        grain
-            .Methods.Select(static entry => entry.Method)
-            .Where(static method => !method.IsReadOnly)
-            .Select(static method => new MessageSlot(
-                method.IsOneWay ? SchemaKind.Call : SchemaKind.Result,
-                method.Name
-            ))
-            .Concat(
-                GrainClass
-                    .AncestorsOf(grain.Type)
-                    .SelectMany(static ancestor => ancestor.GetMethods(TypeMember.Own))
-                    .Where(method => grain.Callbacks.FindInput(method.Name) is not null)
-                    .Select(static method => new MessageSlot(SchemaKind.Callback, method.Name))
-            );
-}
-
 /// <summary>Describes what the current code of a grain class stores. It runs no code of the application.</summary>
 internal sealed class SchemaBuilder
 {

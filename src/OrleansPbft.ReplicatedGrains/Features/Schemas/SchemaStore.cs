@@ -2,9 +2,6 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A call has loaded data of a grain class, or has stored a message for it.</summary>
-internal readonly record struct SchemaUse(GrainClass Grain, MessageSlot? Slot = null);
-
 /// <summary>The result of a <see cref="SchemaComparison"/> for one row, in the form in which calls need it.</summary>
 /// <param name="Before">The row; empty if there is none.</param>
 /// <param name="After">The row that replaces it.</param>
@@ -67,11 +64,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     }
 
     /// <summary>Makes sure that the recorded schema describes what a call has read or stored.</summary>
-    /// <param name="operation">Null for a read that is not ordered.</param>
     /// <param name="hasWritten">False if the call has stored nothing, so that a class without a schema needs none.</param>
     /// <returns>False if the class has no schema yet.</returns>
     /// <exception cref="OperationRejectedException">The class conflicts with its schema, or the read must be ordered.</exception>
-    public bool Record(SchemaUse use, GrainOperation? operation, bool hasWritten)
+    public bool Record(SchemaUse use, RunningCall call, bool hasWritten)
     {
         var row = RowOf(use.Grain);
         if (row.IsEmpty && !hasWritten)
@@ -80,11 +76,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (update.BlockingConflict is { } conflict)
             throw new OperationRejectedException($"This version of the grains would misread stored data. {conflict}");
         if (update.IsNeeded)
-            Write(
-                use.Grain,
-                update,
-                operation ?? throw new OperationRejectedException("The first read after an upgrade must be ordered.")
-            );
+            Write(use.Grain, update, call);
         return true;
     }
 
@@ -123,11 +115,11 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// tell a reused id from a renamed member. No code of the application runs, so no class can fail another's call.
     /// </summary>
     /// <param name="bytes">It stops after it has written so much.</param>
-    public void UpdateOutdated(GrainOperation operation, int bytes)
+    public void UpdateOutdated(RunningCall call, int bytes)
     {
         foreach (var (grain, update) in FindOutdated())
         {
-            Write(grain, update, operation);
+            Write(grain, update, call);
             if ((bytes -= update.After.Length) <= 0)
                 return;
         }
@@ -155,11 +147,13 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             .Select(grain => (grain, Update: Compare(new(grain), RowOf(grain), evaluatesDefaults: false)))
             .Where(static found => found.Update is { IsNeeded: true, BlockingConflict: null });
 
-    private void Write(GrainClass grain, SchemaUpdate update, GrainOperation operation)
+    private void Write(GrainClass grain, SchemaUpdate update, RunningCall call)
     {
+        if (call.Ordered is null)
+            throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);
-        if (grain.IsFed)
-            new ChangeFeed(state, classes).Invalidate(grain, update.Changed, operation);
+        foreach (var feature in call.Runner.Features)
+            feature.OnSchemaChanged(call, grain, update.Changed);
     }
 
     private SchemaUpdate GetUpdate(SchemaUse use, ReadOnlyMemory<byte> row)
@@ -192,7 +186,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             return new(
                 row.ToArray(),
                 StoredRecords.Encode($"{schema}"),
-                [.. MessageSlot.In(schema)],
+                [.. schema.Slots],
                 recorded is null
                     ? []
                     : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],

@@ -33,7 +33,7 @@ internal sealed class SchemaComparison
         _classes = classes;
         _grain = grain;
         _evaluatesDefaults = evaluatesDefaults;
-        Schema = SchemaBuilder.Describe(grain, MessageSlot.In(recorded).Concat(slots));
+        Schema = SchemaBuilder.Describe(grain, (recorded?.Slots ?? []).Concat(slots));
         _recorded = recorded ?? Schema;
         if (recorded is not null)
             CompareGrain();

@@ -1,0 +1,57 @@
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A call has loaded data of a grain class, or has stored a message for it.</summary>
+internal readonly record struct SchemaUse(GrainClass Grain, MessageSlot? Slot = null);
+
+/// <summary>
+/// A kind of message that a grain class stores: the arguments of a one-way method, the input of a callback or a stream
+/// observer, the kept result of a method, or a class of events, stream items or outbox requests.
+/// </summary>
+internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
+{
+    public static MessageSlot OfEvent(Type type) => new(SchemaKind.Event, KnownTypes.NameOf(type));
+
+    /// <summary>Lists the slots that a class's signatures show. Only running its code shows the classes of events.</summary>
+    public static IEnumerable<MessageSlot> DeclaredBy(GrainClass grain) =>
+        grain
+            .Methods.Select(static entry => entry.Method)
+            .Where(static method => !method.IsReadOnly)
+            .Select(static method => new MessageSlot(
+                method.IsOneWay ? SchemaKind.Call : SchemaKind.Result,
+                method.Name
+            ))
+            .Concat(
+                GrainClass
+                    .AncestorsOf(grain.Type)
+                    .SelectMany(static ancestor => ancestor.GetMethods(TypeMember.Own))
+                    .Where(method => grain.Callbacks.FindInput(method.Name) is not null)
+                    .Select(static method => new MessageSlot(SchemaKind.Callback, method.Name))
+            );
+}
+
+/// <summary>What a <see cref="SchemaLine"/> describes. The lines of a grain are sorted in this order.</summary>
+internal enum SchemaKind
+{
+    Grain,
+    Fields,
+    State,
+    List,
+    Queue,
+    Set,
+    Dictionary,
+    Call,
+    Callback,
+    Observer,
+    Event,
+    Result,
+    Tuple,
+    Retired,
+    Class,
+    Enum,
+    Flags,
+    Member,
+    Derived,
+    Value,
+    Parameter,
+    Was,
+}
