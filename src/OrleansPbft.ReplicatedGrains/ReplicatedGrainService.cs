@@ -72,7 +72,7 @@ internal sealed class ReplicatedGrainService(
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
 
-    public CallIdUsage CallIds => _applier.CallIds.Usage;
+    public CallIdUsage CallIds => Feature<CallIdSweeper>().Usage;
 
     public bool WasLastPrivileged => _applier.WasLastPrivileged;
 
@@ -191,7 +191,7 @@ internal sealed class ReplicatedGrainService(
         Instant now,
         int operations,
         Func<KeyRange, IEnumerable<Row>> scan
-    ) => _applier.CallIds.Predict(now, operations, scan);
+    ) => Feature<CallIdSweeper>().Predict(now, operations, scan);
 
     string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
 

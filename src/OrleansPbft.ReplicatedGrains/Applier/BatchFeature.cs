@@ -12,6 +12,9 @@ internal abstract class BatchFeature
     /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }
 
+    /// <summary>The rows of one call's outcome were written. Work that several calls can share belongs in <see cref="EndBatch"/>.</summary>
+    public virtual void OnApplied(in OperationContext context, RowChange[] changes) { }
+
     /// <summary>Ends a batch whose operations have had these effects. Returns the feature's own effects.</summary>
     /// <param name="now">The agreed time of the last call.</param>
     public abstract OperationEffects EndBatch(OperationEffects effects, Instant now);

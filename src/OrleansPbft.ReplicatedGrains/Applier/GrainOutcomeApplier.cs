@@ -31,8 +31,6 @@ internal sealed class GrainOutcomeApplier(
 
     public BatchFeature[] Features { get; } = createFeatures(new(store));
 
-    public CallIdSweeper CallIds => field ??= new(Values);
-
     /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
     public bool MayHaveHidden => store.MayHaveHidden;
 
@@ -52,9 +50,7 @@ internal sealed class GrainOutcomeApplier(
 
     /// <summary>When the next poll is needed, in microseconds of agreed time; null if nothing is scheduled.</summary>
     private long? NextDue =>
-        new[] { new Reminders(Values).FirstDue, CallIds.PollDue }
-            .Concat(Features.Select(feature => feature.NextDue(Members)))
-            .Min();
+        Features.Select(feature => feature.NextDue(Members)).Append(new Reminders(Values).FirstDue).Min();
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
@@ -62,7 +58,6 @@ internal sealed class GrainOutcomeApplier(
         if (!store.Restore(state))
             return false;
         Restores++;
-        CallIds.OnRestored();
         foreach (var feature in Features)
             feature.OnRestored();
         _hasAllChanged = true;
@@ -78,7 +73,8 @@ internal sealed class GrainOutcomeApplier(
         store.OnWritten(changes);
         Invariant.Require(store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
         _lastCalledAt = context.Timestamp;
-        CallIds.OnApplied(context, changes);
+        foreach (var feature in Features)
+            feature.OnApplied(context, changes);
         Follow(OperationNotes.Read(notes));
         if (trace is List<GrainCallTrace> calls)
             Record(context, calls);
@@ -115,17 +111,14 @@ internal sealed class GrainOutcomeApplier(
     /// </remarks>
     public void EndBatch()
     {
-        var hasSwept = CallIds.EndBatch();
         foreach (var feature in Features)
             _batchEffects |= feature.EndBatch(_batchEffects, _lastCalledAt);
-        clock?.OnScheduled(CallIds.PollDue);
 
         // Finding the next due work takes several scans, so that is done once for the whole batch.
         if (_batchEffects.HasFlag(OperationEffects.Polled))
         {
-            var hasRun = hasSwept || _batchEffects.HasFlag(OperationEffects.RanScheduled);
             store.Purge();
-            clock?.OnPolled(NextDue, hasRun);
+            clock?.OnPolled(NextDue, hasRun: _batchEffects.HasFlag(OperationEffects.RanScheduled));
         }
         else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
         {

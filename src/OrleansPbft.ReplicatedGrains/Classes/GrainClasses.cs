@@ -81,6 +81,8 @@ internal sealed class GrainClasses
                 : $"There is no grain {name}."
         );
 
+    public GrainMethod? FindMethod(GrainCall call) => Find(call.Grain)?.Find(call.Call)?.Method;
+
     /// <summary>Finds the class of a grain, and the canonical form of the grain's path.</summary>
     /// <param name="contract">An interface that the class must have.</param>
     /// <exception cref="OperationRejectedException">There is no such grain.</exception>

@@ -197,7 +197,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             var value = call.InTransaction(signed.Signer, transaction =>
             {
                 transaction.Relay = ordered.Context.Client;
-                return Dispatch(call, request, transaction);
+                return Dispatch(transaction, request);
             });
             outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
             // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
@@ -313,52 +313,18 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return call.InTransaction(caller, transaction =>
         {
             transaction.SignIn(request.User); // the user is checked even if a stored result is returned
-            return request.Id is null ? Dispatch(call, request, transaction) : DispatchOnce(call, request, transaction);
+            return request.Id is null
+                ? Dispatch(transaction, request)
+                : CallIdFeature.RunOnce(transaction, request, Dispatch);
         });
     }
 
-    private ReadOnlyMemory<byte> DispatchOnce(RunningCall call, GrainCall request, GrainTransaction transaction)
+    private static ReadOnlyMemory<byte> Dispatch(GrainTransaction transaction, GrainCall request)
     {
-        var method = FindMethod(request);
-        call.Steps += CallDigest.StepsOf(request);
-        var context = call.Ordered!.Context;
-        var ids = new IdempotencyStore(State, context.Timestamp);
-        var key = IdempotencyStore.KeyOf(context.Client, request, isSigned: false);
-        var complete = () => transaction.TryCompleteArguments(request, method!);
-        if (ids.Find(key) is not { Result: var result } spent)
-        {
-            var room = ids.RequireRoom(context.Client, isListed: Settings.ListedClients is not null);
-            var retention = TimeSpan.FromSeconds(options.CallIdRetentionSeconds) + IdempotencyStore.SkewMargin;
-            var expiry = context.Timestamp.Plus(retention);
-            result = Dispatch(call, request, transaction);
-            var row = new SpentId(expiry, CallDigest.Of(request, method, complete), result, room);
-            ids.Add(key, ids.LimitResult(row, context.Client, request.User?.Name));
-            return result;
-        }
-
-        if (!CallDigest.Matches(spent.Digest.Span, request, method, complete))
-            throw new PbftCallIdConflictException(
-                $"This client has given the id {request.Id} to another call, which has executed. Choose a new id only for a new call. "
-                    + "If this is a retry and the method has changed since, do not send it again."
-            );
-        if (spent.IsResultDropped)
-            throw new PbftResultDroppedException(
-                $"This call with the id {request.Id} has executed, but its result was not kept, because this user has too many large results. "
-                    + "Do not send it again with another id. Read the grain instead.",
-                sequence: default
-            );
-        if (method is null)
-            return result;
-        var completed = method.CompleteResult(result, transaction.Reader);
-        return completed.Length <= options.MaxResultDataBytes ? completed : result;
-    }
-
-    private ReadOnlyMemory<byte> Dispatch(RunningCall call, GrainCall request, GrainTransaction transaction)
-    {
-        var revision = State.Revision;
+        var revision = transaction.State.Revision;
         var result = request.Grain.Length == 0 ? new BuiltInCall(transaction, request).Run() : transaction.Run(request);
-        if (State.Revision != revision)
-            call.Ordered?.Effects |= OperationEffects.Privileged;
+        if (transaction.State.Revision != revision)
+            transaction.Call!.Ordered?.Effects |= OperationEffects.Privileged;
         return result;
     }
 
@@ -438,7 +404,5 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return OperationRunner.ResultOf(failure, options);
     }
 
-    private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || FindMethod(call)?.IsReadOnly == true;
-
-    private GrainMethod? FindMethod(GrainCall call) => classes.Find(call.Grain)?.Find(call.Call)?.Method;
+    private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || classes.FindMethod(call)?.IsReadOnly == true;
 }

@@ -239,23 +239,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Writes a call's arguments as its method would get them, with all members; null if they cannot be read.</summary>
-    public GrainCall? TryCompleteArguments(GrainCall call, GrainMethod method)
-    {
-        var path = Classes.Resolve(new(call.Grain, call.Key)).Path;
-        Announce(path, method.Name); // constructors may hang
-        try
-        {
-            var reader = Reader with { IsExact = true, Signer = method.TakesObservers ? Caller : null };
-            return call with { Args = method.CreateCall(path, method.ReadArguments(call.Args, reader), id: null).Args };
-        }
-        // The first call with this id has succeeded, and comparing it must not turn that into a failure.
-        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
-        {
-            return null;
-        }
-    }
-
     /// <summary>Runs scheduled work, which has no result.</summary>
     /// <inheritdoc cref="Run(GrainCall)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)

@@ -31,7 +31,13 @@ internal static class GrainFeatures
         ServiceState state,
         GrainClasses classes,
         IGrainServiceObserver? observer
-    ) => [new OutboxBacklog(state, observer), new HistorySweeper(state), new IndexBacklog(state, classes.Indexes)];
+    ) =>
+        [
+            new CallIdSweeper(state),
+            new OutboxBacklog(state, observer),
+            new HistorySweeper(state),
+            new IndexBacklog(state, classes.Indexes),
+        ];
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>
     public static RowKind? KindOf(string key) => key is ['~', ..] ? Array.Find(Rows, kind => kind.Includes(key)) : null;

@@ -12,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// has added, so deleting keeps up with any rate. All writes follow from the state and the agreed outcomes, so the
 /// constants are frozen like <see cref="Work"/>.
 /// </remarks>
-internal sealed class CallIdSweeper(ServiceState state)
+internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
 {
     public const string Prefix = "~expiry/";
 
@@ -28,16 +28,12 @@ internal sealed class CallIdSweeper(ServiceState state)
     private static readonly byte[] Rooms = Encoding.UTF8.GetBytes(IdempotencyStore.Rooms);
 
     private readonly List<(Instant ExpiresAt, ReadOnlyMemory<byte> Key, int Bytes)> _spent = []; // in this batch
-    private Instant? _batchTime; // null until this batch has an outcome
+    private bool _hasOutcome; // in this batch
     private long _first = Instant.Never.Microseconds;
     private ClientId? _crowded;
     private volatile CallIdUsage _usage = new();
 
     public CallIdUsage Usage => _usage;
-
-    /// <summary>When an idle cluster should poll, in microseconds. The delay lets one poll delete many lists.</summary>
-    public long? PollDue =>
-        FirstExpiry == Instant.Never ? null : FirstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
 
     /// <summary>When the first stored list expires. Any thread may read it.</summary>
     private Instant FirstExpiry
@@ -75,17 +71,21 @@ internal sealed class CallIdSweeper(ServiceState state)
             Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"{Prefix}{time.Microseconds:D19}"));
     }
 
-    public void OnRestored()
+    /// <remarks>In an idle cluster, the delay lets one poll delete many lists.</remarks>
+    public override long? NextDue(MemberKeys members) =>
+        FirstExpiry == Instant.Never ? null : FirstExpiry.Plus(TimeSpan.FromMinutes(1)).Microseconds;
+
+    public override void OnRestored()
     {
         _spent.Clear();
-        _batchTime = null;
+        _hasOutcome = false;
         FirstExpiry = state.RangeBytes(Prefix).Select(static list => ExpiryOf(list.Key)).FirstOrDefault(Instant.Never);
         _usage = _usage with { Bytes = state.Get<long>(TotalKey) };
     }
 
-    public void OnApplied(in OperationContext context, RowChange[] changes)
+    public override void OnApplied(in OperationContext context, RowChange[] changes)
     {
-        _batchTime = context.Timestamp;
+        _hasOutcome = true;
         foreach (var (_, row) in changes)
         {
             if (row.IsRemoval)
@@ -100,14 +100,13 @@ internal sealed class CallIdSweeper(ServiceState state)
         }
     }
 
-    /// <returns>True if a list was deleted.</returns>
-    public bool EndBatch()
+    public override OperationEffects EndBatch(OperationEffects effects, Instant now)
     {
-        if (_batchTime is not { } now)
-            return false;
-        _batchTime = null;
-        if (_spent.Count == 0 && now < FirstExpiry)
-            return false;
+        var first = FirstExpiry;
+        var isIdle = !_hasOutcome || (_spent.Count == 0 && now < first);
+        _hasOutcome = false;
+        if (isIdle)
+            return OperationEffects.None;
 
         var added = SaveLists(now);
         var deleted = now < FirstExpiry ? 0 : Sweep(now, budget: PieceBytes + (2 * added));
@@ -126,7 +125,8 @@ internal sealed class CallIdSweeper(ServiceState state)
         )
             _crowded = null;
         _usage = _usage with { Bytes = total, ClientNearLimit = _crowded };
-        return deleted > 0;
+        return (deleted > 0 ? OperationEffects.RanScheduled : 0)
+            | (FirstExpiry < first ? OperationEffects.Scheduled : 0);
     }
 
     private static bool IsCrowded(long used) => used >= IdempotencyStore.MaxBytesOfStranger / 2;
