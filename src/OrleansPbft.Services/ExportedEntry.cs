@@ -14,34 +14,6 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
     public const string GrainsTable = "ReplicatedGrains/5";
 
-    /// <summary>The table in which 1.0.0-rc.1 stored grains as JSON. Its exported lines have the same values.</summary>
-    private const string JsonGrainsTable = "ReplicatedGrains/4";
-
-    /// <summary>
-    /// True if the value is still text: a part of a grain's large JSON value, as 1.0.0-rc.1 has exported those. See
-    /// <see cref="JoinFragments"/>.
-    /// </summary>
-    public bool IsFragment { get; private init; }
-
-    /// <summary>Converts a value to the stored form, once all its fragments are in the state.</summary>
-    /// <exception cref="InvalidDataException">A fragment is missing or damaged.</exception>
-    public static void JoinFragments(ServiceState state, string key)
-    {
-        try
-        {
-            if (state.FindBytes(key) is { } json) // otherwise its collection was cleared
-                state.PutBytes(key, StoredForm.FromJson(json.Span));
-        }
-        catch (Exception problem)
-            when (problem is JsonException or InvalidOperationException or OperationRejectedException)
-        {
-            throw new InvalidDataException(
-                $"The lines with the parts of {key} do not give a value. {problem.Message}",
-                problem
-            );
-        }
-    }
-
     /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)
     {
@@ -50,15 +22,10 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var json = JsonElement.Parse(line, new() { AllowDuplicateProperties = false });
             var key = ReadBytes(json, "key");
             var service = json.GetProperty("service").GetString() ?? "";
-            if (service == JsonGrainsTable)
-                service = GrainsTable;
-            var isJson = json.TryGetProperty("json", out var raw);
-            var value = isJson ? JsonSerializer.SerializeToUtf8Bytes(raw) : ReadBytes(json, "value");
-            var isOfGrain = service == GrainsTable && key is not [OrderedStore.HiddenMark, ..];
-            var isFragment =
-                isOfGrain
-                && (key is [ServiceState.FurtherPart, ..] || (!isJson && value.Length == ServiceState.PartBytes));
-            if (isOfGrain && !isFragment)
+            var value = json.TryGetProperty("json", out var raw)
+                ? JsonSerializer.SerializeToUtf8Bytes(raw)
+                : ReadBytes(json, "value");
+            if (service == GrainsTable && key is not [OrderedStore.HiddenMark, ..])
                 value = StoredForm.FromExport(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
             Row.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
@@ -82,7 +49,7 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
             var version = json.TryGetProperty("version", out var given) ? given.GetInt64() : 1;
             ArgumentOutOfRangeException.ThrowIfNegative(version);
             ArgumentOutOfRangeException.ThrowIfGreaterThan(version, WireLimits.MaxNumber);
-            return new(service, new(key, version, value)) { IsFragment = isFragment };
+            return new(service, new(key, version, value));
         }
         catch (Exception problem)
             when (problem

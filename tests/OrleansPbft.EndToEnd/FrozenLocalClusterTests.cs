@@ -22,8 +22,6 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
-    public static TheoryData<string> Candidates => FrozenFiles.Candidates;
-
     private string Keys => Path.Combine(_data, "keys");
 
     public void Dispose() => Directory.Delete(_data, recursive: true);
@@ -40,19 +38,17 @@ public sealed class FrozenLocalClusterTests : IDisposable
         Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(savesState: false));
     }
 
-    [Theory, MemberData(nameof(Candidates))]
+    [Fact]
     [Trait("Category", "Nightly")]
-    public async Task The_directory_of_a_release_candidate_is_refused_with_its_version_and_stays_untouched(
-        string candidate
-    )
+    public async Task The_directory_of_rc3_is_refused_with_its_version_and_stays_untouched()
     {
-        FrozenFiles.Unpack(Path.Combine(candidate, "local.tar.gz"), _data);
+        FrozenFiles.Unpack(Path.Combine(Repository.FrozenRc3, "local.tar.gz"), _data);
         WriteKeys();
         var before = FrozenFiles.Fingerprint(_data);
 
         await ProgramProcess
             .Start("Silo", [$"--Pbft:JournalDirectory={_data}", "--Urls=http://127.0.0.1:0"])
-            .AssertRefusesAsync(1, $"written by {Path.GetFileName(candidate)}");
+            .AssertRefusesAsync(1, "written by 1.0.0-rc.3");
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }

@@ -250,7 +250,7 @@ public sealed class ProcessTests(SharedSilos silos)
         await store.IncrementAsync("beside garbage", 1, Cancelled);
 
         using var hostile = new ClientWebSocket();
-        hostile.Options.AddSubProtocol("orleans-pbft.client.v2");
+        hostile.Options.AddSubProtocol("orleans-pbft.client.v3");
         await hostile.ConnectAsync(new($"ws://{silo.Address.Authority}/pbft/v1/client"), Cancelled);
         var garbage = new byte[4096];
         new Random(1).NextBytes(garbage);

@@ -56,7 +56,7 @@ internal sealed class BackupTarget : ITarget
         if (head.Length == 0)
             return new(input.Length, () => Accepts(() => ReadEntries(chunks, header)));
         return Save([
-            .. "OrleansPbft backup 6\n"u8,
+            .. "OrleansPbft backup 7\n"u8,
             .. Frame(RepairHead(head, header)),
             .. chunks.SelectMany(static chunk => Frame([.. Encode(chunk.Id), .. chunk.Bytes.Span])),
             .. Frame([]),

@@ -162,8 +162,8 @@ public sealed class EventLogTests
             new() { Cluster = new(4) }
         );
         foreach (var row in _store.State.Rows)
-            import.Write(new(ExportedEntry.GrainsTable, row));
-        import.EndWriting(save: static () => { });
+            import.Write(row);
+        import.EndWriting();
         _store.Restore(imported.State);
 
         var position = Publish("next");

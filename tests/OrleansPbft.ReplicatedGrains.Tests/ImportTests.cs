@@ -89,40 +89,6 @@ public sealed class ImportTests : IDisposable
         );
     }
 
-    [Fact]
-    public void The_fragments_in_which_rc1_has_exported_a_large_value_are_joined()
-    {
-        const int Cut = Services.ServiceState.PartBytes;
-        var json = $$$"""{"state":{"label":"{{{new string('x', 200_000)}}}","changes":0}}""";
-        var service = ReplicatedGrainService.TableName;
-        var first = JsonSerializer.Serialize(
-            new
-            {
-                service,
-                key = "ProjectedGrain/a",
-                value = json[..Cut],
-            }
-        );
-        var rest = JsonSerializer.Serialize(
-            new
-            {
-                service,
-                keyBase64 = (byte[])[0xFF, .. "ProjectedGrain/a"u8, 0x80],
-                value = json[Cut..],
-            }
-        );
-        var tester = new ReplicatedGrainTester(Grains);
-
-        tester.Import($"{first}\n{rest}");
-
-        Assert.Contains(json, tester.Export(), StringComparison.Ordinal);
-        Assert.Contains(json, Export(Import($"{rest}\n{first}")), StringComparison.Ordinal);
-        Assert.Contains(
-            "the parts of ProjectedGrain/a",
-            Assert.Throws<InvalidDataException>(() => Import(first)).Message
-        );
-    }
-
     [Theory]
     [InlineData("\"key\":\"ProjectedGrain/a\",\"json\":{\"state\":{}}", "An earlier line has the same key")]
     [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"state\":{\"lable\":\"x\"}}", "lable")]

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// </summary>
 public sealed class OldVersionTests
 {
-    private const string Line = """{"service":"ReplicatedGrains/4","key":"KEY","version":1,"json":JSON}""";
+    private const string Line = """{"service":"ReplicatedGrains/5","key":"KEY","version":1,"json":JSON}""";
 
     private readonly ReplicatedGrainTester _grains = new(typeof(Wallet));
 

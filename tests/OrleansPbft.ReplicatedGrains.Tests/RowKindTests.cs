@@ -19,8 +19,7 @@ public sealed partial class RowKindTests
                 Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.cs", SearchOption.AllDirectories)
             )
             .SelectMany(static file => TextWithTilde().Matches(File.ReadAllText(file)))
-            .Select(static match => match.Groups[1].Value)
-            .Where(static text => text is not ("~event" or "~event-dropped/" or "~old/")); // only in exports of rc.2
+            .Select(static match => match.Groups[1].Value);
 
         Assert.Equal(
             GrainFeatures

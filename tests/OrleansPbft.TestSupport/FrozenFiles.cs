@@ -10,9 +10,6 @@ internal static class FrozenFiles
     /// <inheritdoc cref="Repository.FrozenUnderTest"/>
     public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
 
-    /// <inheritdoc cref="Repository.FrozenCandidates"/>
-    public static TheoryData<string> Candidates => [.. Repository.FrozenCandidates];
-
     /// <summary>Extracts a .tar.gz file into a directory, and returns that directory.</summary>
     public static string Unpack(string archive, string directory)
     {

@@ -5,12 +5,11 @@ internal static class Repository
 {
     public static string Root { get; } = Find();
 
-    /// <summary>The folders of release candidates with older formats. Only their exports and receipts stay readable.</summary>
-    public static string[] FrozenCandidates => [Path.Combine(Frozen, "1.0.0-rc.1"), Path.Combine(Frozen, "1.0.0-rc.2")];
+    /// <summary>The folder of the last candidate with older formats. Only its export and its receipts stay readable.</summary>
+    public static string FrozenRc3 => Path.Combine(Frozen, "1.0.0-rc.3");
 
     /// <summary>The folder of each release whose files this build must read, execute and serve.</summary>
-    public static IEnumerable<string> FrozenReleases =>
-        Directory.GetDirectories(Frozen, "1.*").Except(FrozenCandidates);
+    public static IEnumerable<string> FrozenReleases => Directory.GetDirectories(Frozen, "1.*").Except([FrozenRc3]);
 
     /// <summary>
     /// The folders that compatibility tests check: the folder that eng/freeze is creating, or else those of all

@@ -15,7 +15,7 @@ internal static class LinkFrame
     public const int HeaderBytes = sizeof(uint) + sizeof(byte);
 
     /// <summary>The WebSocket subprotocol. Its version covers these frames, and the messages and results in them.</summary>
-    public const string Subprotocol = "orleans-pbft.client.v2";
+    public const string Subprotocol = "orleans-pbft.client.v3";
 
     /// <summary>The HTTP path of a silo's WebSocket endpoint for clients.</summary>
     public const string ClientPath = "/pbft/v1/client";

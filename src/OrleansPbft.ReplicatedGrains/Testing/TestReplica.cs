@@ -85,7 +85,7 @@ internal sealed class TestReplica : IGrainServiceObserver
     public StateTable Parse(string lines)
     {
         var (table, revision) = (new StateTable(), 0L);
-        List<ExportedEntry> large = [];
+        List<Row> large = [];
         foreach (
             var (index, line) in lines
                 .Split('\n', StringSplitOptions.TrimEntries)
@@ -95,8 +95,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         {
             try
             {
-                var parsed = ExportedEntry.Parse(line);
-                var (service, entry) = parsed;
+                var (service, entry) = ExportedEntry.Parse(line);
                 if (service.Split('/')[0] != _service.Name.Split('/')[0])
                     continue;
                 if (service != _service.Name)
@@ -105,8 +104,8 @@ internal sealed class TestReplica : IGrainServiceObserver
                     );
                 if (entry.Value.Length <= ServiceState.PartBytes)
                     table.Apply(entry);
-                if (entry.Value.Length >= ServiceState.PartBytes && entry.KeySpan is not [ServiceState.FurtherPart, ..])
-                    large.Add(parsed);
+                else
+                    large.Add(entry);
                 revision = Math.Max(revision, entry.Version);
             }
             catch (InvalidDataException bad)
@@ -118,29 +117,9 @@ internal sealed class TestReplica : IGrainServiceObserver
         table.SetHeader(BitConverter.GetBytes(revision));
         var store = new OrderedStore();
         store.Restore(table);
-        foreach (var value in large)
-        {
-            var key = Encoding.UTF8.GetString(value.Entry.KeySpan);
-            if (value.IsFragment)
-                ExportedEntry.JoinFragments(new(store), key);
-            else
-                new ServiceState(store).PutBytes(key, value.Entry.Value.Span);
-        }
-
-        RemoveOutdatedLogs(new(store));
+        foreach (var row in large)
+            new ServiceState(store).PutBytes(Encoding.UTF8.GetString(row.KeySpan), row.Value.Span);
         return store.State;
-    }
-
-    /// <summary>Up to 1.0.0-rc.2, the header of a log was a map. Those events are left out, as in a cluster's import.</summary>
-    private static void RemoveOutdatedLogs(ServiceState state)
-    {
-        const string Logs = "~event"; // begins all their keys
-        if (
-            state
-                .RangeBytes(EventLog.HeaderPrefix)
-                .Any(static header => StoredForm.TryToJson(header.Bytes) is [(byte)'{', ..])
-        )
-            Array.ForEach([.. state.Keys(Logs)], key => state.Delete(Logs + key));
     }
 
     public string Export() => Export(_service.State);

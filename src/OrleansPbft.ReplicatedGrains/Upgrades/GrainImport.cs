@@ -12,18 +12,13 @@ namespace OrleansPbft.ReplicatedGrains;
 /// and value of the replicated state.
 /// </summary>
 /// <remarks>
-/// The import checks that the grain classes can read everything that it accepts. Indexes are rebuilt. Events and the
-/// stored results of idempotent calls are left out.
+/// The import checks that the grain classes can read everything that it accepts. The <see cref="RowKind"/> of a
+/// row says what becomes of it.
 /// </remarks>
 internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options)
 {
-    private const int JoinedPerSave = 8;
-
-    private static readonly string[] OfRc2 = ["~event-dropped/", "~old/"];
-
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
-    private readonly List<string> _fragmented = [];
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
 
@@ -34,7 +29,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>After the first pass, a position that precedes all batches, and that no import of other lines has.</summary>
     public EventPosition Start => new(0, 1, GrainOperation.FirstIndexOf(_checksum));
 
-    /// <summary>How many events and stored results of idempotent calls were left out.</summary>
+    /// <summary>How many events and call ids were left out.</summary>
     public long LeftOut { get; set; }
 
     public RoleAuthorityList RoleAuthority { get; init; } = [];
@@ -55,54 +50,40 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
-    public void Write(ExportedEntry line)
+    public void Write(Row entry)
     {
-        var entry = line.Entry;
-        var text = Encoding.UTF8.GetString(entry.KeySpan);
         _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
-        var kind = GrainFeatures.KindOf(text);
-        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && store.Find(entry.KeySpan) is not null)
-            throw new InvalidDataException($"An earlier line has the same key, {text}.");
-        if (
-            kind is not null
-            && !line.IsFragment
-            && Array.Exists(_features, feature => feature.TryImport(this, kind, KeyOf(entry), entry.Value))
-        )
-            return;
-        if (IsDerived(text))
-            return;
         if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
-            _hidden.Add(entry.KeySpan[1..].ToArray());
-        else if (entry.KeySpan is [ServiceState.FurtherPart, _, ..])
-            store.Put(entry.KeySpan, entry.Value.Span);
-        else if (!text.StartsWith('~') || kind?.Import == OnImport.Copy)
         {
-            State.PutBytes(KeyOf(entry), entry.Value.Span);
-            if (line.IsFragment)
-                _fragmented.Add(text);
+            _hidden.Add(entry.KeySpan[1..].ToArray());
+            return;
         }
-        else
-            WriteReserved(kind, KeyOf(entry), line.IsFragment ? StoredForm.FromJson(entry.Value.Span) : entry.Value);
+
+        var key = KeyOf(entry);
+        var kind = GrainFeatures.KindOf(key);
+        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && State.Contains(key))
+            throw new InvalidDataException($"An earlier line has the same key, {key}.");
+        if (!key.StartsWith('~') || kind?.Import == OnImport.Copy)
+            State.PutBytes(key, entry.Value.Span);
+        else if (kind is null)
+            throw new InvalidDataException("No grain's key begins with a tilde.");
+        else if (!Array.Exists(_features, feature => feature.TryImport(this, kind, key, entry.Value)))
+            WriteReserved(kind, key, entry.Value);
     }
 
     /// <summary>
     /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
-    /// still contain such entries. Then converts the values that came in fragments.
+    /// still contain such entries.
     /// </summary>
-    /// <param name="save">Moves the written rows out of memory.</param>
-    /// <inheritdoc cref="ExportedEntry.JoinFragments" path="/exception"/>
-    public void EndWriting(Action save)
+    /// <exception cref="InvalidDataException">The classes conflict with what the lines say of their data.</exception>
+    public void EndWriting()
     {
         // No derived row is imported, and a new index or generation of markers may get the prefix of a deleted one.
         _hidden.RemoveAll(static prefix =>
-            IsDerived(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))
+            GrainFeatures.KindOf(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))?.Import
+            == OnImport.Rebuild
         );
         _hidden.ForEach(prefix => store.DeletePrefix(prefix));
-        foreach (var keys in _fragmented.Chunk(JoinedPerSave))
-        {
-            Array.ForEach(keys, key => ExportedEntry.JoinFragments(State, key));
-            save();
-        }
 
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options);
@@ -118,7 +99,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <inheritdoc cref="Write" path="/exception"/>
     public void Check(Row entry)
     {
-        if (entry.KeySpan is [OrderedStore.HiddenMark, ..] or [ServiceState.FurtherPart, ..])
+        if (entry.KeySpan is [OrderedStore.HiddenMark, ..])
             return;
         var key = Missing.Key = KeyOf(entry);
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
@@ -166,10 +147,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         && json.TryGetProperty(MemberSet.Discriminator, out var type)
         && type.ValueEquals(wanted);
 
-    private static bool IsDerived(string key) =>
-        GrainFeatures.KindOf(key)?.Import == OnImport.Rebuild
-        || OfRc2.Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal));
-
     private static string KeyOf(Row entry) =>
         Utf8.IsValid(entry.KeySpan)
             ? Encoding.UTF8.GetString(entry.KeySpan)
@@ -189,7 +166,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         record.Save(State, key);
     }
 
-    private void WriteReserved(RowKind? kind, string key, ReadOnlyMemory<byte> value)
+    private void WriteReserved(RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
         switch (kind)
         {
@@ -218,7 +195,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 LeftOut++;
                 break;
             default:
-                throw new InvalidDataException("No grain's key begins with a tilde.");
+                Invariant.Require(kind.Import == OnImport.Rebuild, "the owner of a row that must be converted does so");
+                break;
         }
     }
 

@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// The alias has the version of <see cref="Core.LinkFrame.Subprotocol"/>, so that a client which would misread the
 /// replies cannot call this grain.
 /// </remarks>
-[Alias("OrleansPbft.IGatewayGrainV2")]
+[Alias("OrleansPbft.IGatewayGrainV3")]
 internal interface IGatewayGrain : IGrainWithIntegerKey
 {
     /// <summary>

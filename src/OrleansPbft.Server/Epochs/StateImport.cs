@@ -70,7 +70,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             Save();
             unsaved = 0;
         });
-        _grains?.EndWriting(save: () => Save());
+        _grains?.EndWriting();
         Read(path, pass: 1, line =>
         {
             if (!IsOfGrains(line))
@@ -184,7 +184,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             );
         if (IsOfGrains(line))
         {
-            _grains!.Write(line);
+            _grains!.Write(line.Entry);
             return true;
         }
 

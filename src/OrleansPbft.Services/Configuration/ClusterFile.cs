@@ -28,7 +28,8 @@ internal sealed class ClusterFile
     /// <summary>The most certificates in one answer.</summary>
     public const int PageSize = 16;
 
-    private const int Version = 4;
+    private const int Version = 5;
+    private const int Rc3Version = 4;
     private const int MaxFileBytes = 256 << 20;
 
     // The configurations of old epochs are rarely needed, so they are built on demand.
@@ -76,9 +77,6 @@ internal sealed class ClusterFile
 
     /// <summary>The founders that have yet to sign.</summary>
     public string[] Unsigned => [.. Founding.Members.Select(static member => member.Name).Except(Signatures.Keys)];
-
-    /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
-    private static ReadOnlySpan<long> CandidateVersions => [2, 3];
 
     /// <summary>Makes the file of a new cluster, which nobody has signed yet.</summary>
     public static ClusterFile Of(ClusterConfiguration founding, string[]? clientProofs = null) =>
@@ -201,12 +199,12 @@ internal sealed class ClusterFile
 
     /// <summary>
     /// Reads and verifies a file that is needed only for its public keys, for example to verify receipts. Receipts stay
-    /// valid for ever, so this also accepts the files of earlier release candidates, which differ only in their version
-    /// number. No replica may run with the result.
+    /// valid for ever, so this also accepts the files of 1.0.0-rc.3, which differ only in their version number.
+    /// No replica may run with the result.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadTrustAnchor(string path) =>
-        Read(path, static json => Of(Decode(json, acceptsCandidates: true)));
+        Read(path, static json => Of(Decode(json, acceptsRc3: true)));
 
     /// <summary>
     /// Reads the file in a member's or client's own folder. A long history is verified only once. An HMAC of the
@@ -290,12 +288,12 @@ internal sealed class ClusterFile
         }
     }
 
-    private static ClusterFileContent Decode(string json, bool acceptsCandidates = false)
+    private static ClusterFileContent Decode(string json, bool acceptsRc3 = false)
     {
         try
         {
             var content = JsonSerializer.Deserialize(json, EpochJson.Default.ClusterFileContent);
-            if (acceptsCandidates && content is not null && CandidateVersions.Contains(content.Version))
+            if (acceptsRc3 && content is { Version: Rc3Version })
                 content = content with { Version = Version };
             RequireVersion($"{content?.Version ?? Version}");
             return content is null ? throw new JsonException("It is null.")
@@ -327,7 +325,7 @@ internal sealed class ClusterFile
         if (version != $"{Version}")
             throw new InvalidDataException(
                 long.TryParse(version, out var found)
-                    ? FormatVersions.DescribeOther("The cluster file", found, Version, CandidateVersions)
+                    ? FormatVersions.DescribeOther("The cluster file", found, Version, Rc3Version)
                     : "The cluster file has no valid version.",
                 new NotSupportedException() // lets callers distinguish another version from damage
             );

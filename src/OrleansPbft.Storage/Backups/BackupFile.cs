@@ -34,7 +34,8 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 internal sealed class BackupFile : IDisposable
 {
     private const string Title = "OrleansPbft backup ";
-    private const int Version = 6;
+    private const int Version = 7;
+    private const int Rc3Version = 6;
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
@@ -49,7 +50,7 @@ internal sealed class BackupFile : IDisposable
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
-                    ? FormatVersions.DescribeOther("The backup", version, Version, CandidateVersions)
+                    ? FormatVersions.DescribeOther("The backup", version, Version, Rc3Version)
                     : "It is no backup of OrleansPbft."
             );
         var head = ReadHead();
@@ -83,9 +84,6 @@ internal sealed class BackupFile : IDisposable
     public StateReader State { get; }
 
     private static byte[] Magic { get; } = Encoding.ASCII.GetBytes($"{Title}{Version}\n");
-
-    /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
-    private static ReadOnlySpan<long> CandidateVersions => [3, 4];
 
     /// <summary>Opens a file, and verifies everything but the state's rows.</summary>
     /// <param name="isCertified">

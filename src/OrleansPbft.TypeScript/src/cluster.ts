@@ -3,7 +3,7 @@ import { type Epoch, followEpoch, readFoundingEpoch, readLocalEpoch } from './ep
 import { asArray, parseObject } from './json.js';
 
 /** These versions of the cluster file differ in nothing that a verifier reads. */
-const fileVersions: readonly unknown[] = [2, 3, 4];
+const fileVersions: readonly unknown[] = [4, 5];
 
 /** The members' public keys, on which all verification rests. It learns later epochs from receipts, so reuse it. */
 export class Cluster {

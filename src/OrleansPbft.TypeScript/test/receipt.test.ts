@@ -14,7 +14,7 @@ function partsOf(receipt: string): unknown[] {
   return [format, entry, JSON.parse(certificates), rest];
 }
 
-for (const release of ['1.0.0-rc.1', '1.0.0-rc.2', '1.0.0-rc.3']) {
+for (const release of ['1.0.0-rc.3', '1.0.0-rc.4']) {
   test(`the receipts of ${release} verify with its first and its last cluster file`, async () => {
     const last = readShared(`frozen/${release}/cluster.json`);
     for (const file of [last, JSON.stringify({ ...(JSON.parse(last) as object), epochs: [] })]) {
@@ -141,7 +141,7 @@ for (const [name, [forge, problem]] of Object.entries(forgeries)) {
 
 test('a cluster file that is malformed, newer, or has the id of other keys is refused', async () => {
   const other = new FakeCluster();
-  const newer = fake.file.replace('"version":4', '"version":5');
+  const newer = fake.file.replace('"version":4', '"version":6');
   for (const file of ['', 'null', '{}', '{"clusterId":1}', newer, other.file.replace(other.id, fake.id)])
     await assert.rejects(Cluster.parse(file), VerificationError, file);
 });

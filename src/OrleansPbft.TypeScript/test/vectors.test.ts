@@ -32,7 +32,7 @@ for (const [name, signer] of Object.entries({
 })) {
   test(`the token '${name}', which .NET verifies, is what this package signs`, async (context) => {
     context.mock.method(Date, 'now', () => Date.UTC(2030, 0));
-    const cluster = await Cluster.parse(readShared('frozen/1.0.0-rc.2/cluster.json'));
+    const cluster = await Cluster.parse(readShared('frozen/1.0.0-rc.3/cluster.json'));
     const relay = { getId: () => Promise.resolve(relayId), send: () => Promise.resolve('') };
     const account = new SigningClient({ cluster, signer, relay }).grain('Account', 'zoë@bank');
     const token = await account.sign('Withdraw', { cents: 2n ** 63n - 1n, memo: '"🎁"\n' }, { id: 'invoice-17' });

@@ -215,8 +215,8 @@ public sealed class IndexFillTests
         var store = new OrderedStore();
         var import = new GrainImport(ClassesOf<HyphenAsset>(), store, new() { Cluster = new(4) });
 
-        lines.ForEach(import.Write);
-        import.EndWriting(static () => { });
+        lines.ForEach(line => import.Write(line.Entry));
+        import.EndWriting();
         lines.ForEach(line => import.Check(line.Entry));
 
         Assert.DoesNotContain(store.State.Rows, static row => row.KeySpan.IndexOf("~index"u8) >= 0);

@@ -151,12 +151,9 @@ internal sealed class EventFeature : CallFeature
         {
             if (published.Class is { } name)
                 return $"{grain.Name} has kept {kind}s of the class {name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
-            // An event of a .NET type or an anonymous type cannot be found by its name. Nor can an item
-            // that 1.0.0-rc.1 has exported.
+            // An event of a .NET type or an anonymous type cannot be found by its name.
             return
-                published.Namespace?.Split('.')[0] == "System"
-                || published.Name.Contains('<', StringComparison.Ordinal)
-                || published.Publisher is not null
+                published.Namespace?.Split('.')[0] == "System" || published.Name.Contains('<', StringComparison.Ordinal)
                 ? null
                 : $"{grain.Name} has kept events of the class {published.Namespace}.{published.Name}, which is gone. Give a renamed class its old full name as an [Alias], or put {retire}.";
         }

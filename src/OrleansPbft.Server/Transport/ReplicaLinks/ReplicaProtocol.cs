@@ -20,7 +20,7 @@ internal static class ReplicaProtocol
     public const string Path = "/pbft/v1/replica";
 
     /// <summary>The name of this version of the protocol, in the header <c>Upgrade</c>.</summary>
-    public const string Version = "orleans-pbft.replica.v7";
+    public const string Version = "orleans-pbft.replica.v8";
 
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";

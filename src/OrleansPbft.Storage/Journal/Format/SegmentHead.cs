@@ -40,7 +40,7 @@ internal readonly record struct SegmentHead(
     public const int Bytes = 4096;
 
     /// <summary>The version of the format. Journals of other versions are refused.</summary>
-    public const int Version = 11;
+    public const int Version = 12;
 
     /// <summary>
     /// The space reserved at the end of a segment for a <see cref="RecordKinds.Mark"/> and the
@@ -48,15 +48,13 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
+    private const int Rc3Version = 11;
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
     /// <summary>The file offset of the seal.</summary>
     public long SealOffset => Length - RecordHead.Bytes;
 
     private static ReadOnlySpan<byte> Magic => "PBFTSEG\0"u8;
-
-    /// <summary>The versions that 1.0.0-rc.1 and rc.2 wrote.</summary>
-    private static ReadOnlySpan<long> CandidateVersions => [8, 9];
 
     public void Write(Span<byte> block)
     {
@@ -90,7 +88,7 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
-            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, CandidateVersions)
+            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, Rc3Version)
             : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>

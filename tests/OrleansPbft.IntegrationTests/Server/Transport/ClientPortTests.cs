@@ -245,8 +245,7 @@ public sealed class ClientPortTests
         "OtherCluster"
     )]
     [InlineData("", "other.protocol", null, HttpStatusCode.BadRequest, "OtherProtocol")]
-    [InlineData("", "orleans-pbft.client.v1", null, HttpStatusCode.BadRequest, "OtherProtocol")]
-    [InlineData("", "orleans-pbft.client.v1.1", null, HttpStatusCode.BadRequest, "OtherProtocol")]
+    [InlineData("", "orleans-pbft.client.v2", null, HttpStatusCode.BadRequest, "OtherProtocol")]
     [InlineData("", null, "http://evil.example", HttpStatusCode.Forbidden, "OtherOrigin")]
     public async Task A_handshake_that_is_not_meant_for_this_port_is_refused(
         string query,

@@ -252,8 +252,8 @@ public sealed class ClusterFileTests : IDisposable
     }
 
     [Theory]
-    [InlineData("\"version\": 4", "\"version\": 1", "has version 1")]
-    [InlineData("\"version\": 4", "\"version\": 4, \"colour\": 1", "is not valid")]
+    [InlineData("\"version\": 5", "\"version\": 1", "has version 1")]
+    [InlineData("\"version\": 5", "\"version\": 5, \"colour\": 1", "is not valid")]
     [InlineData("\"epoch\": \"0\"", "\"epoch\": \"0\", \"epoch\": \"0\"", "is not valid")]
     [InlineData("\"epochs\": []", "\"epochs\": [null]", "An epoch is null")]
     [InlineData("d.example", "e.example", "Do not edit it")]
