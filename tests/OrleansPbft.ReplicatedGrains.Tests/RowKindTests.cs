@@ -21,14 +21,7 @@ public sealed partial class RowKindTests
             .SelectMany(static file => TextWithTilde().Matches(File.ReadAllText(file)))
             .Select(static match => match.Groups[1].Value);
 
-        Assert.Equal(
-            GrainFeatures
-                .Rows.Select(static kind => kind.Prefix)
-                .Except([HistorySweeper.Erasures])
-                .Concat(names)
-                .Order(),
-            spelled.Order()
-        );
+        Assert.Equal(GrainFeatures.Rows.Select(static kind => kind.Prefix).Concat(names).Order(), spelled.Order());
     }
 
     [Fact]

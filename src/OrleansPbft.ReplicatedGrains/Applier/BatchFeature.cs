@@ -9,6 +9,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal abstract class BatchFeature
 {
+    /// <summary>What one feature may visit after a batch with a poll: about 400 small rows.</summary>
+    protected const int SweepBytes = 512 << 10;
+
     /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }
 

@@ -35,6 +35,7 @@ internal static class GrainFeatures
         [
             new CallIdSweeper(state),
             new OutboxBacklog(state, observer),
+            new EventEraser(state),
             new HistorySweeper(state),
             new IndexBacklog(state, classes.Indexes),
         ];

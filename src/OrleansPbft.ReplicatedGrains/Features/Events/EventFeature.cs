@@ -22,6 +22,7 @@ internal sealed class EventFeature : CallFeature
             new(EventLog.HeaderPrefix, OnImport.Rebuild, InQuota.Ignored),
             new(EventLog.MarkerPrefix, OnImport.Rebuild),
             new(EventLog.IndexPrefix, OnImport.Rebuild),
+            new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion),
         ];
 
     public static void Publish(GrainActivation publisher, object @event)

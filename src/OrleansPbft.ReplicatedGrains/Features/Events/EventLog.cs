@@ -132,13 +132,13 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         );
     }
 
-    /// <summary>Erases the events of a key for all readers. The <see cref="HistorySweeper"/> then overwrites them.</summary>
+    /// <summary>Erases the events of a key for all readers. The <see cref="EventEraser"/> then overwrites them.</summary>
     public void Erase(string key)
     {
         var header = Load();
         if (MarkerOf(header, key).Position <= header.Dropped)
             return;
-        new HistorySweeper(state).EraseEvents(new(log, key), through: header.Latest);
+        new EventEraser(state).Add(new(log, key), through: header.Latest);
         header.Erased = header.Latest;
         state.Put(_header, header);
     }
@@ -314,8 +314,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     {
         var erased = Load().Erased;
         return events.Select(stored =>
-            stored.Position <= erased
-            && stored.Position <= new HistorySweeper(state).FindErasure(new(log, stored.Key))?.Through
+            stored.Position <= erased && stored.Position <= new EventEraser(state).Find(new(log, stored.Key))?.Through
                 ? stored.Erased
                 : stored
         );

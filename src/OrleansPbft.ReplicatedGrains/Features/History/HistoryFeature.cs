@@ -20,7 +20,6 @@ internal sealed class HistoryFeature : CallFeature
         [
             new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
             new(HistoryPeriods.Key, OnImport.Copy),
-            new(HistorySweeper.Erasures, OnImport.Rebuild, InQuota.Deletion),
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
         ];
 
