@@ -164,6 +164,7 @@ public sealed class EventLogTests
         foreach (var row in _store.State.Rows)
             import.Write(row);
         import.EndWriting();
+        import.EndChecking();
         _store.Restore(imported.State);
 
         var position = Publish("next");

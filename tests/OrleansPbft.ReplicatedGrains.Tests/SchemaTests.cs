@@ -247,6 +247,26 @@ public sealed partial class SchemaTests : IDisposable
         Assert.Equal("{'cents':500,'points':0}", await ShowAsync(Upgrade(second, typeof(FreshId))));
     }
 
+    [Theory]
+    [InlineData(10, false)]
+    [InlineData(1000, true)]
+    public async Task The_schema_of_a_class_that_is_not_called_changes_only_within_the_room_for_that(
+        int bytes,
+        bool isUpdated
+    )
+    {
+        var old = await StoreAsync(new Charge(3, 500));
+        var service = RestoreUnchecked(old.Export(), typeof(Crate<RetiredFee>));
+        var runner = (GrainRunner)
+            service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
+        runner.Open(service.State);
+        var call = new RunningCall(runner, new(NextCallAfter(old)), monitor: null, bytes: 0);
+
+        new SchemaStore(call.State, call.Classes).UpdateOutdated(call, bytes);
+
+        Assert.Equal(isUpdated, call.State.ChangesSince(call.Start) is not []);
+    }
+
     [Fact]
     public async Task The_name_under_which_a_member_was_stored_before_it_had_an_id_cannot_be_reused()
     {
@@ -543,6 +563,7 @@ public sealed partial class SchemaTests : IDisposable
         await old.GetGrain<First.ITeller>("a").Send();
         var service = RestoreUnchecked(old.Export(), unfit);
         var remedied = new ReplicatedGrainTester(typeof(Remedied.Teller));
+        service.Apply(GrainCall.WhoAmI.Encode(), NextCallAfter(old)); // fits the state to the classes, in place of a poll
 
         for (var polls = 1; polls <= 3; polls++)
         {

@@ -10,6 +10,13 @@ internal abstract class CallFeature
     /// <summary>The kinds of rows that the feature owns.</summary>
     public abstract RowKind[] Rows { get; }
 
+    /// <summary>Fits the feature's rows to the classes, before the first ordered calls of a version. No grain runs.</summary>
+    /// <remarks>
+    /// It is repeated before each call until it writes nothing. Its writes share that call's outcome, so they must be
+    /// small. Larger work is scheduled.
+    /// </remarks>
+    public virtual void Reconcile(RunningCall call) { }
+
     /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
     public virtual void OnLoaded(GrainActivation grain) { }
 
@@ -49,9 +56,6 @@ internal abstract class CallFeature
 
     /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
     public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;
-
-    /// <summary>An import has written all rows.</summary>
-    public virtual void EndWriting(GrainImport import) { }
 
     /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
     public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;

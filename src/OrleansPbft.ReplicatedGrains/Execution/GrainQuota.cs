@@ -4,14 +4,20 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Applies the <see cref="StateQuota"/> to grain calls.</summary>
-internal static class GrainQuota
+/// <summary>Applies the <see cref="StateQuota"/> to what a call writes from now on.</summary>
+internal readonly struct GrainQuota(RunningCall call)
 {
-    /// <exception cref="OperationRejectedException">The state is full, and has grown since the savepoint.</exception>
-    public static void Require(RunningCall call, long sizeAtStart, Savepoint start)
+    private readonly long _size = call.State.Size;
+    private readonly Savepoint _start = call.State.Save();
+
+    /// <summary>True if the state is not full, or if the writes so far are a deletion.</summary>
+    public bool IsExempt => !call.Ordered!.Context.IsStateFull || IsDeletion(call.State.ChangesSince(_start));
+
+    /// <exception cref="OperationRejectedException">The state is full, and has grown.</exception>
+    public void Require()
     {
-        if (call.Ordered!.Context.IsStateFull && !IsDeletion(call.State.ChangesSince(start)))
-            StateQuota.Require(call.Ordered.Context, sizeAtStart, call.State.Size);
+        if (!IsExempt)
+            StateQuota.Require(call.Ordered!.Context, _size, call.State.Size);
     }
 
     /// <summary>True if a call frees space, apart from the rows that record it.</summary>

@@ -20,13 +20,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly OrderedStore _store = new();
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
-    private bool _hasFollowedClasses; // caches that ChangeFeed.FollowClasses has run on this snapshot
-    private bool _hasCurrentSchemas; // caches that earlier calls on this snapshot have updated all schemas
-    private bool _hasCurrentIndexes; // likewise for the catalog of indexes
-    private bool _isFirstCall; // of this snapshot, which then has only committed rows
-
-    // Only an earlier version commits an outdated schema. So once a table has none, it gets none until it is replaced.
-    private bool _mayHaveOutdatedSchemas = true;
+    private bool _isReconciled; // caches that Reconcile has nothing to do
+    private bool _hasReconciled; // it has written to this snapshot
 
     /// <summary>Receives each exception with which a call from outside fails.</summary>
     public OperationFailureHandler? OnFailed { get; init; }
@@ -52,26 +47,19 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     private BatchFeature[] BatchFeatures => field ??= GrainFeatures.ForBatches(State, classes, observer: null);
 
-    private SchemaStore Schemas => field ??= new(State, classes);
-
     public void Open(StateTable snapshot)
     {
         var restores = Settings.Restores;
         Settings = getSettings();
-        _mayHaveOutdatedSchemas |= Settings.Restores != restores;
-        _isFirstCall = true;
         Features = GrainFeatures.ForCalls();
-        _hasCurrentSchemas = false;
-        _hasCurrentIndexes = false;
-        _hasFollowedClasses = false;
+        // Committed rows that fit the classes go on fitting until the table is replaced. A snapshot's may be discarded.
+        _isReconciled &= !_hasReconciled && Settings.Restores == restores;
+        _hasReconciled = false;
         Invariant.Require(_store.Restore(snapshot, Settings.MayHaveHidden), "the snapshot is a table of grains");
     }
 
     public TriedCall Run(ReadOnlySpan<byte> operation, in OperationContext context, ICallMonitor? monitor)
     {
-        if (_isFirstCall && _mayHaveOutdatedSchemas)
-            _mayHaveOutdatedSchemas = Schemas.HasOutdated;
-        _isFirstCall = false;
         var ordered = new GrainOperation(context);
         var call = new RunningCall(this, ordered, monitor, operation.Length);
         TriedCall tried;
@@ -156,12 +144,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 "The replicas did not agree in time on which grains there are. Try again."
             );
 
-        UpdateIndexes(call, ordered);
-        var size = State.Size;
+        Reconcile(call);
+        var quota = new GrainQuota(call);
         var result = Execute(call, request, ordered.Context.Client);
-
         if (!ordered.IsExemptFromQuota)
-            GrainQuota.Require(call, size, call.Start);
+            quota.Require();
         return CompleteCall(call, request, result);
     }
 
@@ -192,8 +179,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 throw new OperationRejectedException("The call was signed as a read, but names no [ReadOnly] method.");
             if (!signed.Claims.IsRead && request.Grain.Length == 0)
                 throw new OperationRejectedException("A built-in call must be signed as a read.");
-            UpdateIndexes(call, ordered);
-            var size = State.Size;
+            Reconcile(call);
+            var quota = new GrainQuota(call);
             var value = call.InTransaction(signed.Signer, transaction =>
             {
                 transaction.Relay = ordered.Context.Client;
@@ -201,10 +188,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             });
             outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
             // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
-            var isExempt = ordered.Context.IsStateFull && GrainQuota.IsDeletion(State.ChangesSince(call.Start));
+            var isExempt = quota.IsExempt;
             guard.Spend(outcome);
             if (!isExempt)
-                GrainQuota.Require(call, size, call.Start);
+                quota.Require();
             return CompleteCall(call, request, outcome);
         }
         // A full state has no room for the id of a failed call. That call stays open until it expires.
@@ -233,7 +220,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.Privileged;
         Clock?.OnPollBegan();
         // This poll runs no item, because the applier must find the item of a failed poll in the committed state.
-        if (UpdateIndexes(call, ordered))
+        if (Reconcile(call))
         {
             ordered.Effects = Ran;
             return Complete(call, True, name: default);
@@ -255,12 +242,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
                 new Reminders(State).Set(next);
-            var size = State.Size;
-            var start = State.Save();
+            var quota = new GrainQuota(call);
             call.WasAccepted = work is not Reminder;
             call.InTransaction(caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
-                GrainQuota.Require(call, size, start);
+                quota.Require();
             return Complete(call, True, (work.Path, work.Name));
         }
         catch (OperationRejectedException failure)
@@ -280,31 +266,31 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         }
     }
 
-    /// <summary>Fits the stored indexes to the classes, before a call can write. Returns false if they fit already.</summary>
-    private bool UpdateIndexes(RunningCall call, GrainOperation ordered)
+    /// <summary>Fits the state to the classes, before a call can write. Returns false if it fits already.</summary>
+    private bool Reconcile(RunningCall call)
     {
+        if (_isReconciled)
+            return false;
         var cost = State.Cost;
-        _hasCurrentIndexes = _hasCurrentIndexes || classes.Indexes.IsCurrent(State);
-        if (!_hasCurrentIndexes) // stays false, because this call may still be rolled back
-            classes.Indexes.Update(State, ordered);
-
+        foreach (var feature in Features)
+            feature.Reconcile(call);
         call.WaiveCostSince(cost);
-        return !_hasCurrentIndexes;
+        _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
+        _hasReconciled |= !_isReconciled;
+        return !_isReconciled;
     }
 
     /// <summary>
     /// True if failed work cannot run yet, for example because this version cannot read a one-way call. Calls go on after
     /// the check of an upgrade, so that check cannot rule this out.
     /// </summary>
-    private bool MustWait(RunningCall call, ScheduledWork work)
-    {
-        return call.Ordered!.MustWait
-            || Array.Exists(Features, feature => feature.MustWait(call))
-            || (
-                work is OneWayCall
-                && call.InTransaction(caller: null, transaction => work.FindLoss(new(transaction, options)) is not null)
-            );
-    }
+    private bool MustWait(RunningCall call, ScheduledWork work) =>
+        call.Ordered!.MustWait
+        || Array.Exists(Features, feature => feature.MustWait(call))
+        || (
+            work is OneWayCall
+            && call.InTransaction(caller: null, transaction => work.FindLoss(new(transaction, options)) is not null)
+        );
 
     private ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller)
     {
@@ -332,19 +318,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <exception cref="OperationRejectedException">The outcome is too large.</exception>
     private TriedCall Complete(RunningCall call, ReadOnlyMemory<byte> result, (GrainPath Grain, string Method) name)
     {
-        var ordered = call.Ordered!;
-        if (!_hasFollowedClasses)
-        {
-            new ChangeFeed(State, classes).FollowClasses(ordered);
-            var cost = State.Cost;
-            new HistoryPeriods(State, classes).Save(State);
-            call.WaiveCostSince(cost);
-        }
-
         foreach (var feature in Features)
             feature.AfterCall(call);
-        var tried =
-            _mayHaveOutdatedSchemas && !_hasCurrentSchemas ? EncodeWithSchemas(call, result) : Encode(call, result);
+        var tried = Encode(call, result);
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
             && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
@@ -360,26 +336,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
                     + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
             );
-        _hasFollowedClasses = true;
         return tried;
-    }
-
-    /// <summary>Lets an outcome that has room also update the schemas of other classes.</summary>
-    private TriedCall EncodeWithSchemas(RunningCall call, ReadOnlyMemory<byte> result)
-    {
-        var own = State.Save();
-        var cost = State.Cost;
-        Schemas.UpdateOutdated(call, options.MaxOutcomeBytes / 2);
-        call.WaiveCostSince(cost);
-        var tried = Encode(call, result);
-        if (tried.Outcome.Length <= options.MaxOutcomeBytes)
-        {
-            _hasCurrentSchemas = State.Revision == own.Revision;
-            return tried;
-        }
-
-        State.RollbackTo(own);
-        return Encode(call, result);
     }
 
     private TriedCall Encode(RunningCall call, ReadOnlyMemory<byte> result)

@@ -91,7 +91,6 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (check.Losses.Values.FirstOrDefault() is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
         _checkEnum = check.CheckEnum;
-        Array.ForEach(_features, feature => feature.EndWriting(this));
     }
 
     /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>

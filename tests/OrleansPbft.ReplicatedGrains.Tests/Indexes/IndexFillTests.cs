@@ -188,6 +188,27 @@ public sealed class IndexFillTests
     }
 
     [Fact]
+    public async Task A_new_index_begins_again_after_a_failed_call_and_after_a_discarded_trial()
+    {
+        var service = Restore<TrimmingAsset>(await StoreAsync<PlainAsset>("ann"), clock: null);
+        var runner = service.CreateRunner(service.Options, static (_, _) => { });
+        var before = service.State.Save();
+        runner.Open(service.State);
+
+        Assert.Empty(Run(new("Asset", "0", "NoSuchMethod", [])).Changes);
+        var first = Run(GrainCall.WhoAmI);
+        var outcome = first.Outcome.ToArray();
+        Assert.NotEmpty(first.Changes);
+        Assert.Empty(Run(GrainCall.WhoAmI).Changes);
+        service.State.RollbackTo(before);
+        runner.Open(service.State);
+
+        Assert.Equal(outcome, Run(GrainCall.WhoAmI).Outcome.ToArray());
+
+        TriedCall Run(GrainCall call) => runner.Run(call.Encode(), Later, monitor: null);
+    }
+
+    [Fact]
     public async Task The_operator_learns_of_a_fill_and_of_unindexed_grains_until_they_are_repaired()
     {
         var service = Restore<FaultyAsset>(await StoreAsync<PlainAsset>("throw", "ann"), clock: null);

@@ -135,7 +135,7 @@ internal sealed class EventFeature : CallFeature
     }
 
     /// <remarks>An empty log would accept the default position, although its events were left out.</remarks>
-    public override void EndWriting(GrainImport import)
+    public override void EndChecking(GrainImport import)
     {
         foreach (var log in _importedLogs)
             new EventLog(import.State, log).Expire(import.Start);

@@ -8,6 +8,9 @@ internal sealed class FeedFeature : CallFeature
 {
     public override RowKind[] Rows => [new(ChangeFeed.ClassesKey, OnImport.Rebuild)];
 
+    public override void Reconcile(RunningCall call) =>
+        new ChangeFeed(call.State, call.Classes).FollowClasses(call.Ordered!);
+
     public override void Charge(RunningCall call) => FeedOf(call)?.Charge(call.Start);
 
     public override void AfterCall(RunningCall call) => FeedOf(call)?.Record(call.Ordered!, call.Start);
@@ -29,13 +32,6 @@ internal sealed class FeedFeature : CallFeature
                 EventFeature.Answer(call, ChangeFeed.Log, key: null),
             _ => null,
         };
-
-    /// <inheritdoc cref="EventFeature.EndWriting"/>
-    public override void EndWriting(GrainImport import)
-    {
-        if (import.Classes.Fed.Length > 0)
-            new EventLog(import.State, ChangeFeed.Log).Expire(import.Start);
-    }
 
     /// <returns>Null if the call has nothing for the feed. Only a loaded grain changes its rows.</returns>
     private static ChangeFeed? FeedOf(RunningCall call) =>

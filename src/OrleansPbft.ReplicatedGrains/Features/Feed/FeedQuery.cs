@@ -27,8 +27,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     {
         // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
         // unordered read as a request, which can then invalidate the sources.
-        if (new ChangeFeed(transaction.State, transaction.Classes) is { HasFollowedClasses: false } feed)
-            feed.FollowClasses(transaction.Ordered);
+        if (!new ChangeFeed(transaction.State, transaction.Classes).HasFollowedClasses)
+            _ = transaction.Ordered;
         foreach (var grain in sources.Select(static source => source.Grain).Distinct())
             new SchemaStore(transaction.State, transaction.Classes).Record(
                 new(grain),

@@ -88,6 +88,8 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
+    public override void Reconcile(RunningCall call) => new HistoryPeriods(call.State, call.Classes).Save(call.State);
+
     public override void OnLoaded(GrainActivation grain)
     {
         if (grain.Class.History is not null)

@@ -19,12 +19,6 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
 
     private Decoded _last = new([], [], []); // caches the row that a replica of this process has last seen
 
-    /// <summary>True if the state has exactly the indexes of the classes.</summary>
-    public bool IsCurrent(ServiceState state) =>
-        Read(state) is var stored
-        && stored.Entries.Length == _declared.Count
-        && stored.Prefixes.Count == _declared.Count;
-
     /// <summary>True after an upgrade or an import, if <see cref="Update"/> would begin a fill.</summary>
     public bool NeedsFill(ServiceState state) =>
         _declared.Count > 0
@@ -53,6 +47,8 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <summary>Deletes the indexes that the classes no longer have, and begins the new ones. No grain runs.</summary>
     public void Update(ServiceState state, GrainOperation operation)
     {
+        if (IsCurrent(state))
+            return;
         var stored = Read(state);
         foreach (var removed in stored.Entries.Where(entry => !_declared.ContainsKey(entry.Definition)))
             state.DeletePrefix(removed.Rows);
@@ -89,6 +85,12 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
 
         return prefix;
     }
+
+    /// <summary>True if the state has exactly the indexes of the classes.</summary>
+    private bool IsCurrent(ServiceState state) =>
+        Read(state) is var stored
+        && stored.Entries.Length == _declared.Count
+        && stored.Prefixes.Count == _declared.Count;
 
     private Decoded Read(ServiceState state)
     {

@@ -9,6 +9,8 @@ internal sealed class IndexFeature : CallFeature
     public override RowKind[] Rows =>
         [new(IndexCatalog.Key, OnImport.Rebuild), new(IndexCatalog.Prefix, OnImport.Rebuild)];
 
+    public override void Reconcile(RunningCall call) => call.Classes.Indexes.Update(call.State, call.Ordered!);
+
     /// <remarks>What a getter changes in memory is never stored.</remarks>
     /// <inheritdoc cref="GrainIndex.TermOf" path="/exception"/>
     public override void OnSaved(GrainActivation grain, Invocation call)

@@ -9,6 +9,10 @@ internal sealed class SchemaFeature : CallFeature
 
     public override RowKind[] Rows => [new(SchemaStore.Prefix, OnImport.Merge)];
 
+    /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
+    public override void Reconcile(RunningCall call) =>
+        new SchemaStore(call.State, call.Classes).UpdateOutdated(call, call.Runner.Options.MaxOutcomeBytes / 8);
+
     public override void AfterCall(RunningCall call)
     {
         var (cost, revision) = (call.State.Cost, call.State.Revision);

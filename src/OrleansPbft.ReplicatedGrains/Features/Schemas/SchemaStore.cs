@@ -1,3 +1,5 @@
+using System.Buffers;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -27,9 +29,6 @@ internal sealed record SchemaUpdate(
 internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 {
     public const string Prefix = "~schema/";
-
-    /// <summary>True if <see cref="UpdateOutdated"/> has something to do.</summary>
-    public bool HasOutdated => FindOutdated().Any();
 
     private GrainClass[] Recorded =>
         [
@@ -114,14 +113,22 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// After an upgrade, updates the schemas of classes that nobody has called yet. Otherwise the next version could not
     /// tell a reused id from a renamed member. No code of the application runs, so no class can fail another's call.
     /// </summary>
-    /// <param name="bytes">It stops after it has written so much.</param>
+    /// <param name="bytes">The most that the changes may add to the outcome. A larger change waits for its own class.</param>
     public void UpdateOutdated(RunningCall call, int bytes)
     {
-        foreach (var (grain, update) in FindOutdated())
+        foreach (var grain in Recorded)
         {
+            if (
+                Compare(new(grain), RowOf(grain), evaluatesDefaults: false)
+                is not { IsNeeded: true, BlockingConflict: null } update
+            )
+                continue;
+            var (encoder, delta) = (new ValueDelta(update.Before), new ArrayBufferWriter<byte>());
+            encoder.Write(delta, update.After, ..);
+            if (delta.WrittenCount > bytes)
+                continue;
+            bytes -= delta.WrittenCount;
             Write(grain, update, call);
-            if ((bytes -= update.After.Length) <= 0)
-                return;
         }
     }
 
@@ -141,11 +148,6 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             );
 
     private ReadOnlyMemory<byte> RowOf(GrainClass grain) => state.FindBytes(grain.SchemaKey).GetValueOrDefault();
-
-    private IEnumerable<(GrainClass Grain, SchemaUpdate Update)> FindOutdated() =>
-        Recorded
-            .Select(grain => (grain, Update: Compare(new(grain), RowOf(grain), evaluatesDefaults: false)))
-            .Where(static found => found.Update is { IsNeeded: true, BlockingConflict: null });
 
     private void Write(GrainClass grain, SchemaUpdate update, RunningCall call)
     {
