@@ -19,7 +19,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     public string Name => call.Call;
 
     /// <summary>The class that the first argument names.</summary>
-    public GrainClass Class => transaction.Classes.Get(Required<string>(0));
+    public GrainClass Class => field ??= transaction.Classes.Get(Required<string>(0));
 
     /// <summary>The grain that the first two arguments name.</summary>
     public GrainPath Path => new(Class.Name, Class.Interface.Normalize(Required<string>(1)));
@@ -71,8 +71,6 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                 ),
         };
 
-    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
-
     public T? Argument<T>(int index)
     {
         try
@@ -101,6 +99,8 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
             : throw new UnauthorizedAccessException(
                 grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
             );
+
+    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
 
     private EntryPageDocument ReadEntries()
     {

@@ -14,6 +14,7 @@ internal static class GrainFeatures
     ];
 
     /// <summary>Creates the halves that run before ordering. Their order is that of their writes in an outcome.</summary>
+    /// <remarks>Streams and the feed answer for their logs before events do. The feed begins before a schema invalidates it.</remarks>
     public static CallFeature[] ForCalls() =>
         [
             new IndexFeature(),

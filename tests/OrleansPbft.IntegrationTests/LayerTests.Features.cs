@@ -1,0 +1,154 @@
+using System.Text.RegularExpressions;
+using Mono.Cecil;
+using Mono.Cecil.Rocks;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.IntegrationTests;
+
+/// <summary>Checks the seam between the runtime of grains and its features (ADR 0086).</summary>
+/// <remarks>The first tests read the source, because the compiled code does not show whose constant it has.</remarks>
+public sealed partial class LayerTests
+{
+    private static readonly string Runtime = Path.Combine(Repository.Root, "src", "OrleansPbft.ReplicatedGrains");
+
+    /// <summary>The folders of the features from the lowest to the highest, each with the features that it uses.</summary>
+    private static readonly (string Name, string Uses)[] Features =
+    [
+        ("CallIds", ""),
+        ("Schemas", ""),
+        ("Events", ""),
+        ("Outbox", ""),
+        ("Indexes", "Schemas"),
+        ("Streams", "Events"),
+        ("Feed", "Events Schemas"),
+        ("History", "Events Outbox Streams"),
+    ];
+
+    [Fact]
+    public void A_feature_uses_only_its_listed_features_which_are_below_it()
+    {
+        var folders = Directory.GetDirectories(Path.Combine(Runtime, "Features"));
+
+        Assert.Equal(
+            Features.OrderBy(static feature => feature.Name),
+            folders
+                .Order()
+                .Select(static folder => (Path.GetFileName(folder), FeaturesNamedIn(Directory.GetFiles(folder))))
+        );
+        Assert.All(Features, static (feature, height) =>
+            Assert.Empty(
+                feature
+                    .Uses.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+                    .Except(Features[..height].Select(static lower => lower.Name))
+            )
+        );
+    }
+
+    /// <summary>The public API, the service, the register and the tester put the features together, and so may name any.</summary>
+    [Fact]
+    public void Only_these_files_of_the_runtime_name_a_feature()
+    {
+        string[] expected =
+        [
+            // The runtime must know call ids, because they decide whether a call runs.
+            "Execution/GrainRunner.cs: CallIds",
+            "Execution/RowPredictor.cs: CallIds",
+            // The stored names of the kinds of work, and the history of names and roles.
+            "Scheduling/ScheduledWork.cs: Indexes Outbox Streams",
+            "Roles/RoleCalls.cs: History",
+            // What a class declares.
+            "Classes/GrainClass.cs: History Indexes Schemas",
+            "Classes/GrainClasses.cs: Indexes",
+            "Classes/KnownTypes.cs: Events",
+            // Streams and observers are values, and Orleans' own API returns them.
+            "Serialization/Codec.cs: Streams",
+            "Serialization/Codecs.cs: Streams",
+            "Calls/ClientGrainFactory.cs: Streams",
+            "Calls/OrleansReferences.cs: Streams",
+            "Calls/ReplicatedGrainContext.cs: Streams",
+        ];
+
+        var actual =
+            from file in Repository.FilesBelow(Runtime, "*.cs")
+            let path = Path.GetRelativePath(Runtime, file).Replace('\\', '/')
+            where path.Split('/') is [not ("Features" or "Testing"), _, ..]
+            let named = FeaturesNamedIn(file)
+            where named is not ""
+            select $"{path}: {named}";
+
+        Assert.Equal(string.Join('\n', expected.Order()), string.Join('\n', actual.Order()));
+    }
+
+    /// <summary>A change of what these types write needs a new FormatVersion. So does a change of the codecs of records.</summary>
+    [Fact]
+    public void Only_these_types_run_after_ordering()
+    {
+        const string Expected = """
+            TBD
+            """;
+        using var module = Read("ReplicatedGrains");
+        var folders = FoldersOfTypes("ReplicatedGrains");
+        var overrides = module
+            .GetTypes()
+            .SelectMany(static type => type.Methods)
+            .ToLookup(static method => method.GetOriginalBaseMethod());
+        HashSet<MethodDefinition> reached = [];
+
+        Visit(module.GetType(typeof(GrainOutcomeApplier).FullName).Methods);
+
+        Assert.Equal(
+            Expected.Split([' ', '\n', '\r'], StringSplitOptions.RemoveEmptyEntries).Order().ToArray(),
+            reached.Select(static method => NameOf(method.DeclaringType)).Distinct().Order().ToArray()
+        );
+
+        void Visit(IEnumerable<MethodDefinition> methods)
+        {
+            foreach (var method in methods)
+            {
+                if (
+                    folders.GetValueOrDefault(NameOf(method.DeclaringType)) is null or "Serialization" or "."
+                    || !reached.Add(method)
+                )
+                    continue;
+                Visit(overrides[method]);
+                // An iterator's code is in a class of its own.
+                Visit(
+                    method
+                        .CustomAttributes.SelectMany(static attribute => attribute.ConstructorArguments)
+                        .Select(static argument => argument.Value)
+                        .OfType<TypeReference>()
+                        .SelectMany(static type => type.Resolve().Methods)
+                );
+                Visit(
+                    (method.Body?.Instructions ?? [])
+                        .Select(static instruction => instruction.Operand)
+                        .OfType<MethodReference>()
+                        .Where(called => called.DeclaringType.Scope == module)
+                        .Select(static called => called.Resolve())
+                );
+            }
+        }
+    }
+
+    /// <summary>Lists the features of which some files name a type, without the feature that has those files.</summary>
+    private static string FeaturesNamedIn(params string[] files)
+    {
+        var words = files
+            .SelectMany(static file => NameInCode().Matches(File.ReadAllText(file)))
+            .Select(static match => match.Groups[1].Value)
+            .ToHashSet();
+        return string.Join(' ', Features.Select(static feature => feature.Name).Where(IsNamed).Order());
+
+        bool IsNamed(string feature) =>
+            Directory
+                .GetFiles(Path.Combine(Runtime, "Features", feature))
+                .Except(files)
+                .SelectMany(static file => Declaration().Matches(File.ReadAllText(file)))
+                .Any(type => words.Contains(type.Groups[1].Value));
+    }
+
+    /// <summary>Captures the words outside of comments that follow no dot.</summary>
+    [GeneratedRegex(@"//.*|\.\w+|(\w+)")]
+    private static partial Regex NameInCode();
+}
