@@ -1,6 +1,5 @@
 using System.CommandLine;
 using OrleansPbft.Admin;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -13,9 +13,9 @@ internal interface IGrainImport
 
     HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
 
-    void Write(ExportedEntry line);
+    void Write(Row entry);
 
-    void EndWriting(Action save);
+    void EndWriting();
 
     void Check(Row entry);
 

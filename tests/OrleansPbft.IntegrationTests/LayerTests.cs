@@ -33,7 +33,8 @@ public sealed partial class LayerTests
         ["Gateway"] = (Client, "."),
         ["ReplicatedGrains"] = (
             $"{Client} Gateway",
-            ". Calls Classes CompilerServices Execution History Indexes Schemas Serialization Storage Streams | Testing"
+            ". Applier Calls Classes CompilerServices Execution Features Roles Scheduling Serialization "
+                + "Storage Upgrades | Testing"
         ),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["AspNetCore"] = (Client, "."),

@@ -12,7 +12,6 @@ internal sealed class KnownTypes(GrainClass grain)
 {
     private readonly ConcurrentDictionary<(string Name, string? Namespace), Type?> _events = [];
     private readonly ConcurrentDictionary<string, Type?> _items = [];
-    private readonly ConcurrentDictionary<string, Type?> _requests = [];
 
     /// <summary>Loads a referenced assembly only when a search gets that far.</summary>
     private IEnumerable<Assembly> Assemblies =>
@@ -23,7 +22,7 @@ internal sealed class KnownTypes(GrainClass grain)
             .SelectMany(static assembly => LoadReferences(assembly).Prepend(assembly))
             .Distinct();
 
-    private IEnumerable<Type> OfApplication =>
+    public IEnumerable<Type> OfApplication =>
         Assemblies.Where(static assembly => !TypeNames.IsOfPlatform(assembly)).SelectMany(LoadTypes);
 
     /// <summary>
@@ -35,23 +34,11 @@ internal sealed class KnownTypes(GrainClass grain)
     public static string? NameIfGeneric(Type type) =>
         type.IsGenericType && NameOf(type) is var name && !name.Contains('<') ? name : null;
 
-    /// <summary>Returns null if there is no such class.</summary>
-    public Type? Find(StoredEvent published) =>
-        published.Class is { } name
-            ? Find(name)
-            : _events.GetOrAdd((published.Name, published.Namespace), _ =>
-                OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, published.Name, published.Namespace))
-            );
-
-    /// <inheritdoc cref="Find(StoredEvent)"/>
-    public Type? Find(OutboxRequest request)
-    {
-        if (request.Class is { } name)
-            return Find(name) is { } generic && OutboxHandler.NameOf(generic) == request.Name ? generic : null;
-        return _requests.GetOrAdd(request.Name, _ =>
-            OfApplication.FirstOrDefault(type => OutboxHandler.NameOf(type) == request.Name)
+    /// <summary>Finds the class of an event by the names that its subscribers get; null if there is none.</summary>
+    public Type? Find(string name, string? @namespace) =>
+        _events.GetOrAdd((name, @namespace), _ =>
+            OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, name, @namespace))
         );
-    }
 
     /// <summary>Finds a class by its <see cref="NameOf"/>; null if there is none, or if it is anonymous.</summary>
     public Type? Find(string name) => _items.GetOrAdd(name, static (name, known) => known.Search(name), this);

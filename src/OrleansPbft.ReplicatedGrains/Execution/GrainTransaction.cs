@@ -19,7 +19,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     private readonly GrainOperation? _operation;
     private readonly CallStack _calls;
-    private readonly CallBudget _budget;
     private readonly (GrainTransaction? Transaction, CallBudget? Count, SynchronizationContext? Context) _outer;
     private readonly int _thread = Environment.CurrentManagedThreadId;
     private IServiceScope? _scope;
@@ -45,9 +44,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         State = state;
         _operation = operation;
         Caller = caller;
-        _budget = budget ?? new();
+        Budget = budget ?? new();
         Members = members ?? MemberKeys.None;
-        _calls = new(this, _budget, operation);
+        _calls = new(this, Budget, operation);
         _outer = (_current, GrainMeter.Use(budget), SynchronizationContext.Current);
         _current = this;
         SynchronizationContext.SetSynchronizationContext(new InlineContext(this));
@@ -59,6 +58,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public GrainClasses Classes { get; }
 
     public ServiceState State { get; }
+
+    /// <summary>The runner's call; null in a transaction that stores nothing, such as a check or a probe.</summary>
+    public RunningCall? Call { get; init; }
+
+    public CallFeature[] Features => Call?.Runner.Features ?? [];
+
+    public CallBudget Budget { get; }
 
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
     public ClientId? Caller { get; private set; }
@@ -101,17 +107,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null, Relay?.ToString())
             : null;
 
-    /// <summary>The clients that may use the cluster; null if all may.</summary>
-    public IClientList? ListedClients { get; init; }
-
-    /// <summary>The quota of the current epoch.</summary>
-    public long MaxStateBytes { get; init; }
-
-    public RoleAuthorityList RoleAuthority
-    {
-        get => field ??= [];
-        init;
-    }
+    public RoleAuthorityList RoleAuthority => Call?.Runner.Settings.RoleAuthority ?? [];
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
@@ -119,20 +115,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
     public ScheduledWork? Work { get; private set; }
-
-    public TransactionHistory History => new(this);
-
-    /// <summary>The bytes that entries of histories have taken so far, including those that were rolled back.</summary>
-    public long HistoryBytes { get; set; }
-
-    /// <inheritdoc cref="GrainSettings.Cluster"/>
-    public string Cluster { get; init; } = "";
-
-    /// <summary>Null if the transaction stores nothing.</summary>
-    public Func<HistoryPeriods>? HistoryPeriods { get; init; }
-
-    /// <summary>Receives what <see cref="UseSchema"/> is told; null if the transaction stores nothing.</summary>
-    public List<SchemaUse>? SchemaUses { get; init; }
 
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
@@ -146,11 +128,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         Work is not null ? InvocationKind.Scheduled
         : _operation is null ? InvocationKind.Read
         : InvocationKind.Ordered;
-
-    /// <summary>
-    /// Is told of the transaction's outermost call before any code of the application runs; null for none.
-    /// </summary>
-    public ICallMonitor? Monitor { get; init; }
 
     /// <summary>The grain whose code runs.</summary>
     /// <exception cref="OperationRejectedException">
@@ -195,7 +172,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public int EnvironmentDefaults { get; private set; }
 
     /// <summary>The index whose getter runs; null for none.</summary>
-    public GrainIndex? RunningGetter { get; set; }
+    public object? RunningGetter { get; set; }
 
     /// <inheritdoc cref="CallStack.Unsaved"/>
     public IEnumerable<GrainActivation> UnsavedGrains => _calls.Unsaved;
@@ -208,15 +185,21 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         {
             EnvironmentReads++;
             return _operation
-                ?? throw _budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
+                ?? throw Budget.Abort("The read needs an agreed time or random values, so it must be ordered.");
         }
     }
+
+    public bool IsStateFull => _operation?.Context.IsStateFull == true;
 
     // An organisation can enroll any number of keys, so a signer counts as a user of its relay.
     private WorkOrigin OwnOrigin =>
         Relay is { } relay ? new(relay, ClientInfo?.Name) : new(Caller ?? default, User?.Name);
 
-    private bool IsStateFull => _operation?.Context.IsStateFull == true;
+    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
+    public static OperationRejectedException StateIsFull() =>
+        new(
+            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
+        );
 
     public static OperationRejectedException CallEnded() =>
         new("The call is over. A replicated grain must not go on in the background.");
@@ -228,11 +211,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void SignIn(GrainUser? user) =>
         (User, _claimedUser) = (user is null ? null : Clients.Admit(Caller!.Value, ClientInfo?.Users, user), user);
 
+    /// <inheritdoc cref="ClientDirectory.Readmit"/>
+    public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller) =>
+        Clients.Readmit(caller, Call!.Runner.Settings.ListedClients);
+
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
     {
         var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? OwnOrigin;
-        Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
+        Call?.Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
     }
 
     /// <summary>Runs the top-level call of the transaction, and returns its result as JSON.</summary>
@@ -252,75 +239,37 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         return invocation.Result;
     }
 
-    /// <summary>Writes a call's arguments as its method would get them, with all members; null if they cannot be read.</summary>
-    public GrainCall? TryCompleteArguments(GrainCall call, GrainMethod method)
-    {
-        var path = Classes.Resolve(new(call.Grain, call.Key)).Path;
-        Announce(path, method.Name); // constructors may hang
-        try
-        {
-            var reader = Reader with { IsExact = true, Signer = method.TakesObservers ? Caller : null };
-            return call with { Args = method.CreateCall(path, method.ReadArguments(call.Args, reader), id: null).Args };
-        }
-        // The first call with this id has succeeded, and comparing it must not turn that into a failure.
-        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
-        {
-            return null;
-        }
-    }
-
-    /// <summary>Runs a reminder, a one-way call, a stream delivery or an outbox callback.</summary>
+    /// <summary>Runs scheduled work, which has no result.</summary>
     /// <inheritdoc cref="Run(GrainCall)"/>
     public ReadOnlyMemory<byte> Run(ScheduledWork work)
     {
         Invariant.Require(Caller is null, "scheduled work does not get the rights of the client that polls for it");
         Work = work;
-        var sender = work is QueuedWork { Sender: { } name } ? GrainPath.Parse(name) : null;
-        var (grain, path) = Classes.Resolve(work.Path);
-        if (work is OneWayCall call)
-        {
-            // The client that caused this one-way call may have lost its access since. The call then still runs, but
-            // without a caller and so without that client's rights. Dropping the call could leave work half done, such
-            // as a transfer that has debited one account but not credited the other.
-            if (Clients.Readmit(call.Caller, ListedClients) is { } caller)
-                (Caller, User) = caller;
-            Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
-            var invocation = new OneWayInvocation(grain, path, call, sender);
-            Announce(path, invocation.Name);
-            _calls.Run(invocation);
-            return default;
-        }
-
-        if (
-            work is StreamItem waiting
-            && StreamPath.Parse(waiting.Name) is var stream
-            && !Subscriptions.IsImplicit(grain, path, stream)
-        )
-        {
-            if (new Subscriptions(State).Find(stream, path) is not { } subscription)
-                return default;
-            if (FindRefusal(sender!.Value.Name, stream, grain, subscription) is { } refusal)
-            {
-                if (waiting.Error is null)
-                    throw new OperationRejectedException(refusal);
-                sender = null; // the error handler runs, but must not learn which grain published
-            }
-        }
-
-        if (work is Reminder && IsStateFull && !grain.RemindsWhenFull)
-            throw StateIsFull();
-        Announce(path, work.Method);
-        _calls.Run(new CallbackInvocation(grain, path, work, sender, instance => work switch
-                {
-                    Reminder reminder => ((IRemindable)instance).ReceiveReminder(
-                        work.Name,
-                        reminder.StatusAt(Timestamp),
-                        CancellationToken.None
-                    ),
-                    StreamItem item => StreamDelivery.DeliverAsync(instance, item),
-                    _ => GrainOutbox.Deliver(instance, (OutboxCallback)work),
-                }));
+        work.Run(this);
         return default;
+    }
+
+    /// <inheritdoc cref="Run(ScheduledWork)"/>
+    public void RunOneWay(OneWayCall call)
+    {
+        var (grain, path) = Classes.Resolve(call.Path);
+        // The client that caused this one-way call may have lost its access since. The call then still runs, but
+        // without a caller and so without that client's rights. Dropping the call could leave work half done, such
+        // as a transfer that has debited one account but not credited the other.
+        if (Readmit(call.Caller) is { } caller)
+            (Caller, User) = caller;
+        Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
+        var invocation = new OneWayInvocation(grain, path, call, GrainPath.Parse(call.Sender!));
+        Announce(path, invocation.Name);
+        _calls.Run(invocation);
+    }
+
+    /// <summary>Runs the <see cref="Work"/>, if its method is in no grain interface.</summary>
+    public void RunCallback(GrainPath? sender, Func<ReplicatedGrain, Task> invoke)
+    {
+        var (grain, path) = Classes.Resolve(Work!.Path);
+        Announce(path, Work.Method);
+        _calls.Run(new CallbackInvocation(grain, path, Work, sender, invoke));
     }
 
     /// <summary>
@@ -341,7 +290,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             throw CallEnded();
         try
         {
-            _budget.Charge(Math.Max(GrainPrices.StepsPerNestedCall, grain.Key.Length));
+            Budget.Charge(Math.Max(GrainPrices.StepsPerNestedCall, grain.Key.Length));
             if (callId is not null)
                 throw new OperationRejectedException(
                     "A call between replicated grains cannot have an id. Give the id to the call from outside."
@@ -391,12 +340,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public void RequireNoGetter()
     {
         if (RunningGetter is { } index && IsOpen)
-            throw _budget.Abort(
+            throw Budget.Abort(
                 $"The getter of the index {index} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
             );
     }
-
-    public void OnIndexNotReady() => _operation?.NeedsIndex = true;
 
     /// <summary>
     /// Prepares a change to a reminder or other scheduled work, and returns the store of that work. Checks that the
@@ -406,7 +353,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public Reminders ChangeReminders(int chars)
     {
         RequireWriter("change a reminder, a subscription or the outbox");
-        _budget.Charge(GrainPrices.StepsPerRecord + chars);
+        Budget.Charge(GrainPrices.StepsPerRecord + chars);
         Ordered.Effects |= OperationEffects.Scheduled;
         return new(State);
     }
@@ -440,41 +387,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Notes that the call relies on the schema of a class, or of one of its messages.</summary>
     public void UseSchema(GrainClass grain, MessageSlot? slot = null)
     {
-        if (SchemaUses?.Contains(new(grain, slot)) == false)
-            SchemaUses.Add(new(grain, slot));
-    }
-
-    public void Publish(GrainActivation publisher, object @event)
-    {
-        var type = @event.GetType();
-        var data = ValueWriter.ToPayload(publisher.Class.Codecs.Of(type), @event, "The event");
-        UseSchema(publisher.Class, MessageSlot.OfEvent(type));
-        var published = new StoredEvent(
-            default,
-            default,
-            publisher.Path.Key,
-            GrainEvent.NameOf(type),
-            data,
-            GrainEvent.NamespaceOf(type)
-        )
-        {
-            Class = KnownTypes.NameIfGeneric(type),
-        };
-        var position = Append(publisher.Path.Name, published);
-        publisher.History?.OnPublished(new(position.Index, published.Name, published.Namespace, data));
-    }
-
-    /// <summary>
-    /// Appends an event to the named log of events that clients read. The event gets the agreed time and the next
-    /// position in the order of all events. Returns that position.
-    /// </summary>
-    public EventPosition Append(string log, StoredEvent @event)
-    {
-        RequireWriter("publish an event, or call an observer");
-        _budget.Charge(GrainPrices.StepsPerRecord);
-        @event = @event with { Position = Ordered.NextPosition(), Time = Timestamp.Microseconds };
-        new EventLog(State, log).Append(@event, Ordered.Topics);
-        return @event.Position;
+        if (Call?.SchemaUses.Contains(new(grain, slot)) == false)
+            Call.SchemaUses.Add(new(grain, slot));
     }
 
     public void Dispose()
@@ -486,12 +400,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         if (_scope is not null)
             ExecutionScope.RunOutside(_scope.Dispose);
     }
-
-    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
-    private static OperationRejectedException StateIsFull() =>
-        new(
-            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
-        );
 
     /// <summary>Lists a caller's roles, and blames the client's grant only if it has left out a role of its user.</summary>
     private string DescribeRoles(ClientInfo caller) =>
@@ -517,31 +425,6 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         throw new OperationRejectedException(
             $"{call} has TransactionOption.{call.Method.Transaction}, but a call between replicated grains joins its caller's transaction. Use CreateOrJoin, or [OneWay] for a transaction of its own."
         );
-    }
-
-    /// <summary>
-    /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
-    /// </summary>
-    /// <remarks>
-    /// The client that made the grain subscribe may have chosen the stream. So the grain must not read more than that
-    /// client could.
-    /// </remarks>
-    private string? FindRefusal(
-        string publisherName,
-        StreamPath stream,
-        GrainClass subscriber,
-        Subscription subscription
-    )
-    {
-        var publisher = Classes.Find(publisherName);
-        if (publisher?.AllowsSubscriber(subscriber) == true)
-            return null;
-        var reader = Clients.Readmit(subscription.Caller, ListedClients) is var (client, user)
-            ? user ?? Clients.Find(client)
-            : null;
-        return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
-            ? null
-            : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
     }
 
     private Task<object?> Schedule(NestedInvocation call, Payload[] arguments)

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Admin;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 

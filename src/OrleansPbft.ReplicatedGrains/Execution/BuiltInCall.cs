@@ -1,0 +1,132 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// A built-in call, which runs no grain method. Such calls read the data of grains, and manage the roles of clients.
+/// </summary>
+/// <param name="transaction">
+/// The running transaction. If it has no caller, it acts for this replica's operator, who may read everything.
+/// </param>
+internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
+{
+    private readonly RoleCalls _roles = new(transaction);
+
+    public GrainTransaction Transaction => transaction;
+
+    public string Name => call.Call;
+
+    /// <summary>The class that the first argument names.</summary>
+    public GrainClass Class => field ??= transaction.Classes.Get(Required<string>(0));
+
+    /// <summary>The grain that the first two arguments name.</summary>
+    public GrainPath Path => new(Class.Name, Class.Interface.Normalize(Required<string>(1)));
+
+    /// <summary>False in a read that is not ordered, and in a signed call.</summary>
+    public bool MayWrite => transaction is { Kind: InvocationKind.Ordered, Relay: null };
+
+    /// <exception cref="OperationRejectedException">There is no such call, or its arguments are wrong.</exception>
+    /// <exception cref="UnauthorizedAccessException">The caller is not allowed to make this call.</exception>
+    public byte[] Run() =>
+        call.Call switch
+        {
+            nameof(GrainCall.ListKeys) => Write(
+                GrainRecord.ListKeys(
+                    transaction.State,
+                    RequireReadable(GrainData.Keys),
+                    Argument<string?>(1),
+                    Argument<int>(2)
+                )
+            ),
+            nameof(GrainCall.Exists) => Write(
+                transaction.State.Contains($"{RequireReadable(GrainData.Keys, hasKey: true).Name}/{Path.Key}")
+            ),
+            nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
+            nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
+            nameof(GrainCall.ReadHistory) when Required<string>(0) == RoleCalls.HistorySubject => HistoryJson.Encode(
+                _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2))
+            ),
+            nameof(GrainCall.WhoAmI) => Write(transaction.CallerInfo),
+            nameof(GrainCall.CheckSigner) => Write(_roles.CheckSigner(Required<string>(0))),
+            nameof(GrainCall.ListClients) => Write(_roles.List(Required<string>(0))),
+            nameof(GrainCall.SetRoles) when MayWrite => Write(
+                _roles.SetRoles(
+                    Required<string>(0),
+                    Required<string>(1),
+                    Required<string[]>(2),
+                    isRelayed: call.Args.Length > 3 && Argument<bool>(3)
+                )
+            ),
+            nameof(GrainCall.AllowUsers) when MayWrite => Write(
+                _roles.AllowUsers(Required<string>(0), Argument<UserGrant?>(1))
+            ),
+            nameof(GrainCall.RemoveRoles) when MayWrite => Write(_roles.RemoveRoles(Required<string>(0))),
+            _ => transaction
+                .Features.Select(feature => feature.TryAnswer(this))
+                .FirstOrDefault(static result => result is not null)
+                ?? throw new OperationRejectedException(
+                    MayWrite ? "The call names no grain." : $"{call.Call} is not read-only."
+                ),
+        };
+
+    public T? Argument<T>(int index)
+    {
+        try
+        {
+            return index < call.Args.Length && call.Args[index].Name is null
+                ? ServiceJson.Decode<T>(call.Args[index].Json.Span)
+                : throw Malformed(index);
+        }
+        catch (Exception problem) when (problem is JsonException or InvalidOperationException)
+        {
+            throw Malformed(index); // the original message may differ between .NET versions
+        }
+    }
+
+    public T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
+
+    public OperationRejectedException Malformed(int index) =>
+        new($"Argument {index + 1} of {call.Call} is missing or malformed.");
+
+    public GrainClass RequireReadable(GrainData data, bool hasKey = false) =>
+        RequireReadable(Class, data, hasKey ? Path.Key : null);
+
+    public GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
+        transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
+            ? grain
+            : throw new UnauthorizedAccessException(
+                grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
+            );
+
+    private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
+
+    private EntryPageDocument ReadEntries()
+    {
+        var grain = RequireReadable(GrainData.State, hasKey: true);
+        var query = Required<EntryQuery>(2);
+        if (query.Collection == GrainFacet.Journal) // it tells more than the current state does
+            RequireReadable(GrainData.Events, hasKey: true);
+        return new CollectionReader(transaction, grain, Path, query).Read();
+    }
+
+    /// <summary>
+    /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
+    /// count of each collection. Returns a JSON null if the grain has neither a record nor waiting work.
+    /// </summary>
+    private byte[] GetState(GrainClass grain)
+    {
+        var path = Path;
+        var stored = transaction.State.FindBytes(path.ToString());
+        var work = new Reminders(transaction.State).FindWorkOf(path);
+        if (stored is null && work is null)
+            return Write<object?>(null);
+        var state = new StateView(transaction, call.Call).ToJson(grain, path, stored);
+        var reserved = transaction.Relay is null
+            ? 0
+            : SignedOutcome.Returned([]).Length + SignedOutcome.RepetitionBytes;
+        var room = transaction.Caller is null ? int.MaxValue : transaction.Call!.Runner.Options.MaxResultDataBytes;
+        return work?.AddTo(state, room - reserved) ?? state;
+    }
+}

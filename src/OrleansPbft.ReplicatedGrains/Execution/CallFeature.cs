@@ -1,0 +1,65 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>The half of a feature that runs before ordering, and may use the application's classes (ADR 0086).</summary>
+/// <remarks>An instance serves one snapshot, import or check, so its fields may cache what it has read.</remarks>
+internal abstract class CallFeature
+{
+    /// <summary>The kinds of rows that the feature owns.</summary>
+    public abstract RowKind[] Rows { get; }
+
+    /// <summary>Fits the feature's rows to the classes, before the first ordered calls of a version. No grain runs.</summary>
+    /// <remarks>
+    /// It is repeated before each call until it writes nothing. Its writes share that call's outcome, so they must be
+    /// small. Larger work is scheduled.
+    /// </remarks>
+    public virtual void Reconcile(RunningCall call) { }
+
+    /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
+    public virtual void OnLoaded(GrainActivation grain) { }
+
+    /// <summary>A grain that has deleted itself is being saved, and its record still exists.</summary>
+    public virtual void OnDeleting(GrainActivation grain) { }
+
+    /// <summary>A grain call has returned, and its grain was saved. The call's savepoint covers what this writes.</summary>
+    public virtual void OnSaved(GrainActivation grain, Invocation call) { }
+
+    /// <summary>A transaction has succeeded so far. This is the last chance to charge it for <see cref="AfterCall"/>.</summary>
+    public virtual void Charge(RunningCall call) { }
+
+    /// <summary>A call or a read has returned. What this writes is part of the outcome, and is exempt from the quota.</summary>
+    /// <exception cref="OperationRejectedException">The call must fail.</exception>
+    public virtual void AfterCall(RunningCall call) { }
+
+    /// <summary>An ordered call has recorded that these members of a class's records now have another form.</summary>
+    public virtual void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members) { }
+
+    /// <summary>True if scheduled work has failed for a cause that an upgrade can remove. The work is then kept.</summary>
+    public virtual bool MustWait(RunningCall call) => false;
+
+    /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
+    public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
+
+    /// <summary>Returns the result of one of the feature's built-in calls; null for other calls.</summary>
+    public virtual byte[]? TryAnswer(BuiltInCall call) => null;
+
+    /// <summary>Predicts the rows for calls of some grains. It runs on any thread, and has no state.</summary>
+    public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
+
+    /// <summary>Begins the check of new classes, before any stored value is read.</summary>
+    public virtual void BeginCheck(StoredStateCheck check) { }
+
+    /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>
+    public virtual void FindLosses(StoredStateCheck check) { }
+
+    /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
+    public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;
+
+    /// <summary>The second pass of an import: describes what is wrong with a row of the feature; null if nothing is.</summary>
+    public virtual string? CheckImported(StoredStateCheck check, RowKind kind, string key) => null;
+
+    /// <summary>An import has checked all rows.</summary>
+    public virtual void EndChecking(GrainImport import) { }
+}

@@ -1,0 +1,199 @@
+using MessagePack;
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Answers one call of a projection that follows the <see cref="ChangeFeed"/> (ADR 0069).</summary>
+/// <param name="sources">The data that the caller wants, and may read.</param>
+internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sources)
+{
+    /// <summary>
+    /// A page ends once it has this size, and a large value is read in parts of this size. With one more inline value,
+    /// and in base64, a page fits into <see cref="GrainPages.MinResultBytes"/>.
+    /// </summary>
+    public const int PageBytes = StateView.PartBytes;
+
+    private const int MaxInlineBytes = 24 << 10;
+
+    private readonly EventLog _log = new(transaction.State, ChangeFeed.Log);
+    private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
+    private readonly CallBudget _budget = GrainMeter.Current!;
+
+    /// <summary>Runs one of the other methods, unless the caller has values from another history.</summary>
+    /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the caller's previous call; null for none.</param>
+    public FeedAnswer<T> Answer<T>(EventPosition? seen, Func<FeedQuery, T> read)
+        where T : class
+    {
+        // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
+        // unordered read as a request, which can then invalidate the sources.
+        if (!new ChangeFeed(transaction.State, transaction.Classes).HasFollowedClasses)
+            _ = transaction.Ordered;
+        foreach (var grain in sources.Select(static source => source.Grain).Distinct())
+            new SchemaStore(transaction.State, transaction.Classes).Record(
+                new(grain),
+                transaction.Call!,
+                hasWritten: false
+            );
+        var isForeign = seen is { } position && _log.FindRefusal(key: null, position) is { IsForeign: true };
+        return new(_log.Latest, isForeign ? null : read(this));
+    }
+
+    /// <inheritdoc cref="GrainCall.ReadChanges"/>
+    public ChangePage ReadChanges(EventPosition? after)
+    {
+        if (after is not { } position || !_log.Accepts(position))
+            return new([], _log.Latest, IsExpired: after is not null);
+        using var page = MessagePackBuffer.Rent();
+        HashSet<string> listed = [];
+        foreach (var change in _log.After(position))
+        {
+            var key = change.Key;
+            if (Invalidates(key))
+                return new([], _log.Latest, IsExpired: true);
+            if (Locate(key) is { } location && listed.Add(key))
+            {
+                GrainMeter.Charge(GrainPrices.StepsPerLookup);
+                Add(page, location, transaction.State.FindBytes(key));
+            }
+
+            if (IsFull(page))
+                return new(page.Bytes.WrittenSpan.ToArray(), change.Position, IsExpired: false);
+        }
+
+        return new(page.Bytes.WrittenSpan.ToArray(), _log.Latest, IsExpired: false);
+    }
+
+    /// <inheritdoc cref="GrainCall.ScanValues"/>
+    public ScanPage Scan(string after)
+    {
+        using var page = MessagePackBuffer.Rent();
+        foreach (var prefix in sources.Select(static source => source.Prefix).Distinct().Order(StringComparer.Ordinal))
+        {
+            var isResumed = after.StartsWith(prefix, StringComparison.Ordinal);
+            if (!isResumed && string.CompareOrdinal(prefix, after) < 0)
+                continue;
+            var from = isResumed ? after[prefix.Length..] + '\0' : "";
+            foreach (var (key, stored) in transaction.State.RangeBytes(prefix, from))
+            {
+                GrainMeter.ChargeLoaded(stored.Length);
+                if (Locate(key) is { } location)
+                    Add(page, location, stored);
+                if (IsFull(page))
+                    return new(page.Bytes.WrittenSpan.ToArray(), Next: key);
+            }
+        }
+
+        return new(page.Bytes.WrittenSpan.ToArray(), Next: null);
+    }
+
+    /// <summary>Reads a part of the current value at a key.</summary>
+    public ValuePart ReadPart(string key, int offset) => PartOf(Find(key), offset);
+
+    /// <summary>Reads a part of the value that has a digest. The part has no bytes if that value is gone.</summary>
+    /// <remarks>
+    /// Loading a value of megabytes for each part would take quadratic time, so an unordered read uses the cached value
+    /// without loading anything. Replicas may then differ on whether the value is gone, but never on its bytes. They
+    /// must agree on the result and the charge of an ordered call, so such a call always loads the value.
+    /// </remarks>
+    public ValuePart ReadFurtherPart(string key, int offset, string digest)
+    {
+        GrainMeter.ChargeEncoded(PageBytes);
+        var value =
+            transaction.Kind == InvocationKind.Read && sources is [var source]
+                ? _view.FindLastConverted(source, key)
+                : default;
+        if (value.Digest != digest)
+            value = Find(key);
+        return PartOf(value.Digest == digest ? value : default, offset);
+    }
+
+    private static ValuePart PartOf(FeedValue value, int offset)
+    {
+        if (value.Bytes is not { } bytes)
+            return new(Bytes: null, Length: 0, Digest: null, value.Problem);
+        var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
+        return new(part[..Math.Min(PageBytes, part.Length)].ToArray(), bytes.Length, value.Digest, Problem: null);
+    }
+
+    /// <summary>Charges for stored bytes, and splits them into members if they are a grain's record.</summary>
+    private static GrainRecord? Open(ValueLocation location, ReadOnlyMemory<byte>? stored)
+    {
+        if (location.Collection is null)
+            return new(stored);
+        GrainMeter.ChargeEncoded(stored?.Length ?? 0);
+        return null;
+    }
+
+    private FeedValue Find(string key)
+    {
+        // The caller chooses the key, so the prefix is what keeps the caller from the data of other classes.
+        if (
+            sources is not [var source]
+            || !key.StartsWith(source.Prefix, StringComparison.Ordinal)
+            || transaction.State.FindBytes(key) is not { } stored
+        )
+            return default;
+        GrainMeter.ChargeLoaded(stored.Length);
+        if (Locate(key) is not { } location)
+            return default;
+        var member = Open(location, stored) is { } record ? record.Find(source.Member) : stored;
+        return member is { } bytes ? _view.ToFeedCached(source, location, bytes) : default;
+    }
+
+    /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
+    private ValueLocation? Locate(string key)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerLookup + sources.Length + key.Length);
+        var location = ValueLocation.Parse(key);
+        foreach (var source in sources)
+        {
+            if (source.Includes(location))
+                return location;
+        }
+
+        return null;
+    }
+
+    private bool Invalidates(string key) =>
+        key.StartsWith(SchemaStore.Prefix, StringComparison.Ordinal)
+        && sources.Select(static source => ChangeFeed.InvalidationOf(source.Grain, source.Member)).Contains(key);
+
+    private bool IsFull(MessagePackBuffer page) =>
+        page.Bytes.WrittenCount >= PageBytes || _budget.Steps >= GrainPrices.MaxPageSteps;
+
+    /// <summary>Appends the values at a location, in the format of <see cref="ChangePage.Values"/>.</summary>
+    private void Add(MessagePackBuffer page, ValueLocation location, ReadOnlyMemory<byte>? stored)
+    {
+        var record = Open(location, stored);
+        var writer = new MessagePackWriter(page.Bytes);
+        writer.Write(location.Text);
+        for (var index = 0; index < sources.Length; index++)
+        {
+            var source = sources[index];
+            if (!source.Includes(location))
+                continue;
+            writer.Write(index);
+            writer.Flush();
+            var room = MaxInlineBytes + Math.Min(0, PageBytes - page.Bytes.WrittenCount);
+            if ((record is null ? stored : record.Find(source.Member)) is not { } member)
+            {
+                writer.WriteNil();
+                continue;
+            }
+
+            // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
+            // fail every page that includes the grain.
+            var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
+            var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
+            if (value.Problem is not null)
+                writer.Write(value.Problem);
+            else if (value.Bytes is { } bytes && bytes.Length <= room)
+                writer.Write(bytes);
+            else
+                writer.Write(true);
+        }
+
+        writer.Flush();
+    }
+}

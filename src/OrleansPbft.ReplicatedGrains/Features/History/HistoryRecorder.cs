@@ -1,0 +1,61 @@
+using Orleans.Streams;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Follows one activation of a grain that keeps its history, and appends the entry when the grain has been saved.</summary>
+/// <remarks>The entry is written inside the call's savepoint, so it is rolled back with the call.</remarks>
+internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feature) : IEventRecorder
+{
+    private readonly Savepoint _start = grain.Transaction.State.Save();
+    private readonly (string Name, ReadOnlyMemory<byte> Bytes)[] _before = [.. grain.Record.Members];
+    private readonly List<StoredHistoryEvent> _events = [];
+    private bool _isErasing;
+    private bool _hasErasedEntries;
+
+    public void OnPublished(StoredEvent published, EventPosition position) =>
+        _events.Add(new(position.Index, published.Name, published.Namespace, published.Data));
+
+    public void OnErased(bool hadEntries)
+    {
+        _events.Clear();
+        _isErasing = true;
+        _hasErasedEntries |= hadEntries;
+    }
+
+    public void Append(Invocation call)
+    {
+        var transaction = grain.Transaction;
+        var changes = grain.IsDeleted ? [] : new GrainDiff(grain).Compare(_before, _start);
+        var isDeleted = grain.IsDeleted && grain.Exists;
+        if (changes is [] && _events is [] && !isDeleted && !_hasErasedEntries)
+            return;
+        var isError = call is CallbackInvocation && transaction.Work is StreamItem { Error: not null };
+        var entry = HistoryFeature.CreateEntry(
+            transaction,
+            isError ? nameof(IAsyncObserver<>.OnErrorAsync) : call.MethodName,
+            _isErasing ? [] : changes
+        );
+        entry = entry with
+        {
+            Sender = call.Sender?.ToString(),
+            Reentries = grain.Reentries,
+            Events = [.. _events],
+            Notes =
+                entry.Notes | (isDeleted ? HistoryNotes.Deleted : 0) | (_isErasing ? HistoryNotes.ErasedHistory : 0),
+        };
+        var written = transaction.State.BytesWritten;
+        var period = feature.PeriodOf(transaction, grain.Class);
+        if (
+            new HistoryStore(transaction.State, grain.Path).Append(
+                entry,
+                period,
+                grain.Class.History!.Days,
+                grain.Exists
+            )
+        )
+            transaction.Ordered.Effects |= OperationEffects.Scheduled;
+        written = transaction.State.BytesWritten - written;
+        feature.Charge(transaction, written);
+    }
+}

@@ -1,0 +1,203 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.ReplicatedGrains;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// A request from a grain to a member of the cluster, of up to 16 KiB. The handler is chosen by the <c>[Alias]</c> of
+/// the request's class, or else by the full name of that class.
+/// </summary>
+/// <typeparam name="TAnswer">The type of the member's answer, which is also limited to 16 KiB.</typeparam>
+[SuppressMessage("Design", "CA1040", Justification = "It names the type of the answer.")]
+public interface IOutboxRequest<TAnswer>;
+
+/// <summary>How a request of the outbox has ended.</summary>
+public enum OutboxStatus
+{
+    /// <summary>The member has answered, or f + 1 members have given the same answer.</summary>
+    Answered,
+
+    /// <summary>The member has refused, or f + 1 members have refused with the same reason.</summary>
+    Refused,
+
+    /// <summary>
+    /// The deadline has passed, or the member has left the cluster. The member may nevertheless have carried out the
+    /// request.
+    /// </summary>
+    Expired,
+
+    /// <summary>The members have answered so differently that no f + 1 can agree.</summary>
+    Disagreed,
+
+    /// <summary>
+    /// The member's handler has succeeded, so the request was carried out. But its answer cannot be delivered, for
+    /// example because it exceeds 16 KiB.
+    /// </summary>
+    AnswerUnusable,
+
+    /// <summary>
+    /// The member's operator has ended the request, or the operators of f + 1 members have. The handler may
+    /// nevertheless have carried out the request.
+    /// </summary>
+    Cancelled,
+}
+
+/// <summary>The outcome of an outbox request, which the grain's callback receives once.</summary>
+/// <param name="Id">The id of the request. The member's handler saw the same id.</param>
+/// <param name="Status">How the request ended.</param>
+/// <param name="Answer">The answer; the default value unless the status is <see cref="OutboxStatus.Answered"/>.</param>
+/// <param name="Error">
+/// The reason if the status is <see cref="OutboxStatus.Refused"/>, <see cref="OutboxStatus.AnswerUnusable"/> or
+/// <see cref="OutboxStatus.Cancelled"/>; otherwise null. It is the reason of the first of <paramref name="Members"/>.
+/// </param>
+/// <param name="Members">
+/// The names of the members that reported this outcome; empty if the request expired or the members disagreed.
+/// </param>
+/// <typeparam name="TAnswer">The type of the answer.</typeparam>
+public sealed record OutboxResult<TAnswer>(
+    Guid Id,
+    OutboxStatus Status,
+    TAnswer? Answer,
+    string? Error,
+    IReadOnlyList<string> Members
+);
+
+/// <summary>
+/// Thrown by a member's handler to refuse a request permanently. After any other exception, the handler is retried.
+/// </summary>
+/// <param name="message">The reason that the grain gets, up to 4,000 characters.</param>
+public sealed class OutboxRefusedException(string message) : Exception(message);
+
+/// <summary>
+/// The <em>outbox</em> lets a grain ask the cluster's members to act in the outside world, for example to call a web
+/// service (see <c>pbft docs outbox</c>).
+/// </summary>
+/// <remarks>
+/// A request is stored together with the other changes of the grain call, and is discarded if that call fails. Once the
+/// request is stored, the member's handler runs at least once.
+/// </remarks>
+public sealed class GrainOutbox
+{
+    private readonly GrainActivation _grain;
+
+    internal GrainOutbox(GrainActivation grain) => _grain = grain;
+
+    /// <summary>The names of the members. In a local cluster they are <c>replica-0</c> and so on.</summary>
+    public IReadOnlyList<string> Members => _grain.RequireOpen().Transaction.Members.Names;
+
+    /// <summary>Sends a request to one member. No other member checks the answer, so a faulty member can lie.</summary>
+    /// <param name="member">One of <see cref="Members"/>.</param>
+    /// <param name="request">The request for the member's handler, of up to 16 KiB.</param>
+    /// <param name="callback">
+    /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
+    /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
+    /// </param>
+    /// <param name="timeout">
+    /// The positive time after which the request expires, up to ten years; null for no deadline.
+    /// </param>
+    /// <returns>The id of the request, which stays the same when the member tries again.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// An argument is invalid, 10,000 requests of this class already wait for the member, or the call is read-only.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
+    /// <example>
+    /// <code>
+    /// public sealed record Payment(string To, long Cents) : IOutboxRequest&lt;string&gt;;
+    ///
+    /// public Task Pay(string to, long cents)
+    /// {
+    ///     Outbox.Send("alice", new Payment(to, cents), OnPaid, timeout: TimeSpan.FromHours(1));
+    ///     return Task.CompletedTask;
+    /// }
+    ///
+    /// private Task OnPaid(OutboxResult&lt;string&gt; result)
+    /// {
+    ///     _isPaid = result.Status == OutboxStatus.Answered;
+    ///     return Task.CompletedTask;
+    /// }
+    /// </code>
+    /// </example>
+    public Guid Send<TAnswer>(
+        string member,
+        IOutboxRequest<TAnswer> request,
+        Func<OutboxResult<TAnswer>, Task> callback,
+        TimeSpan? timeout = null
+    ) =>
+        Members.Contains(member)
+            ? Send([member], needed: 1, request, callback, timeout)
+            : throw new OperationRejectedException(
+                $"There is no member '{member}', only: {string.Join(", ", Members)}."
+            );
+
+    /// <summary>Sends a request to all members, and accepts the first answer that f + 1 of them give.</summary>
+    /// <param name="request">
+    /// The request, of up to 16 KiB. Every member handles it, so it should have no side effects.
+    /// </param>
+    /// <param name="callback">
+    /// Receives the outcome. It is stored by name, so it must be an instance method of the grain that is not a lambda,
+    /// generic or overloaded. A callback that throws is retried with a backoff from 1 s to 1 h.
+    /// </param>
+    /// <param name="timeout">The positive time after which the request expires, up to ten years.</param>
+    /// <returns>The id of the request, which is the same for all members and attempts.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// An argument is invalid, the call is read-only, or fewer than 2f + 1 members are below their limit of 10,000
+    /// waiting requests of this class.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">The request or the callback is null.</exception>
+    public Guid SendToAll<TAnswer>(
+        IOutboxRequest<TAnswer> request,
+        Func<OutboxResult<TAnswer>, Task> callback,
+        TimeSpan timeout
+    ) => Send([.. Members], new ClusterSize(Members.Count).WeakQuorum, request, callback, timeout);
+
+    private Guid Send<TAnswer>(
+        string[] members,
+        int needed,
+        IOutboxRequest<TAnswer> request,
+        Delegate callback,
+        TimeSpan? timeout
+    )
+    {
+        ArgumentNullException.ThrowIfNull(request);
+        ArgumentNullException.ThrowIfNull(callback);
+        var (transaction, type) = (_grain.RequireLoaded().Transaction, request.GetType());
+        if (timeout <= TimeSpan.Zero || timeout > Reminder.MaxTime)
+            throw new OperationRejectedException($"A request expires within ten years, not in {timeout}.");
+        var name = _grain.Class.Callbacks.NameOf(callback, _grain.Instance);
+        if (
+            Codecs
+                .Walk("The answer", OutboxStore.CallbackOf(_grain.Class, name).Answer)
+                .FirstOrDefault(static part => part.Codec.Problem is not null) is
+            (var path, { } unsupported)
+        )
+            throw new OperationRejectedException($"{path} {unsupported.Problem}");
+        var data = ValueWriter.ToPayload(_grain.Class.Codecs.Of(type), request, "The request");
+        foreach (var member in members)
+            transaction.ChangeReminders(member.Length);
+        transaction.UseSchema(_grain.Class, MessageSlot.OfEvent(type));
+        transaction.UseSchema(_grain.Class, new(SchemaKind.Callback, name));
+        var id = GrainEnvironment.NewGuid();
+        new OutboxStore(transaction.State).Add(
+            new(
+                id,
+                _grain.Path.Name,
+                _grain.Path.Key,
+                name,
+                transaction.Ordered.NextPosition(),
+                OutboxHandler.NameOf(type),
+                data,
+                members,
+                needed,
+                [],
+                transaction.Timestamp.Microseconds,
+                timeout is { } time ? transaction.Timestamp.Plus(time).Microseconds : null,
+                transaction.Origin
+            )
+            {
+                Class = KnownTypes.NameIfGeneric(type),
+            }
+        );
+        transaction.Ordered.Effects |= OperationEffects.ChangedOutbox;
+        return id;
+    }
+}

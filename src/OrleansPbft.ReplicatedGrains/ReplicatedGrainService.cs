@@ -1,0 +1,223 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Receives notifications about the grains of a replica. The methods run outside of grain calls, and must not throw.
+/// </summary>
+internal interface IGrainServiceObserver
+{
+    /// <summary>An ordered operation that called grains has ended.</summary>
+    void OnEnded(GrainOperationTrace operation);
+
+    /// <summary>A reminder, a one-way call or a nested call has failed, and no client learns of it.</summary>
+    void OnFailed(string call, Exception failure);
+
+    /// <summary>The outbox may have new requests.</summary>
+    void OnOutboxChanged();
+}
+
+/// <summary>
+/// The replicated grains as one service of a replica. A <see cref="GrainRunner"/> tries their calls, and the
+/// <see cref="GrainOutcomeApplier"/> follows the agreed outcomes. This class connects those two with the rest of the silo.
+/// </summary>
+/// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
+internal sealed class ReplicatedGrainService(
+    GrainClasses classes,
+    ReminderClock? clock = null,
+    IGrainServiceObserver? observer = null
+) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource
+{
+    public const string TableName = ExportedEntry.GrainsTable;
+
+    private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, state =>
+        GrainFeatures.ForBatches(state, classes, observer)
+    );
+
+    public string Name => TableName;
+
+    public IOutcomeApplier Applier => _applier;
+
+    public StateTable State => _applier.State;
+
+    public ServiceState Values => _applier.Values;
+
+    /// <summary>The cluster that new entries of histories name.</summary>
+    public ClusterId Cluster { get; set; }
+
+    /// <summary>The clients that may give names and roles. They are part of the cluster's configuration.</summary>
+    public RoleAuthorityList RoleAuthority { get; set; } = [];
+
+    /// <summary>The clients that may use the cluster; null if all may.</summary>
+    public IClientList? ListedClients { get; set; }
+
+    /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
+    public MemberKeys Members
+    {
+        get => _applier.Members;
+        set => _applier.Members = value;
+    }
+
+    /// <summary>The cluster's options, for checking stored data against its limits.</summary>
+    public ProtocolOptions Options { get; set; } = new() { Cluster = new(4) };
+
+    public IReadOnlyDictionary<string, int> Waiting => Feature<OutboxBacklog>().Waiting;
+
+    public WaitingWork? OldestWork => _applier.OldestWork;
+
+    public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
+
+    public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
+
+    public CallIdUsage CallIds => Feature<CallIdSweeper>().Usage;
+
+    public bool WasLastPrivileged => _applier.WasLastPrivileged;
+
+    public bool Restore(StateTable state) => _applier.Restore(state);
+
+    public void EndBatch() => _applier.EndBatch();
+
+    public IReadOnlyCollection<string>? TakeChanged() => _applier.TakeChanged();
+
+    public IEnumerable<GrainCallTrace> CallsIn(long sequence) => _applier.CallsIn(sequence);
+
+    public ICallRunner CreateRunner(ProtocolOptions options, OperationFailureHandler onFailed) =>
+        new GrainRunner(classes, options, GetSettings)
+        {
+            OnFailed = onFailed,
+            Observer = observer,
+            Clock = clock,
+        };
+
+    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options);
+
+    public bool IsPoll(ReadOnlySpan<byte> operation) => WorkScheduler.IsPoll(operation);
+
+    public bool IsBackground(ReadOnlySpan<byte> operation) =>
+        operation.StartsWith("{\"grain\":\"\""u8)
+        && GrainCall.NameIn(operation)
+            is nameof(GrainCall.Remind)
+                or nameof(GrainCall.LatestEvent)
+                or nameof(GrainCall.ReadEvents)
+                or nameof(GrainCall.WaitForEvents)
+                or nameof(GrainCall.ReadChanges)
+                or nameof(GrainCall.ScanValues)
+                or nameof(GrainCall.ReadValue)
+                or nameof(GrainCall.IsWaiting)
+                or nameof(GrainCall.Answer);
+
+    public string Describe(ReadOnlySpan<byte> operation) =>
+        _applier.LastDiscarded is { } work && IsPoll(operation)
+            ? $"scheduled work (last failed: {work})"
+            : GrainCall.NameIn(SignedCall.TryParse(operation)?.Call.Encode() ?? operation) ?? "a malformed call";
+
+    public byte[]? ToText(ReadOnlyMemory<byte> value) => StoredForm.TryToJson(value);
+
+    /// <summary>The name of a client; null if it has none. Call this between requests.</summary>
+    public string? FindName(ClientId client) => new ClientDirectory(Values, RoleAuthority).Find(client)?.Name;
+
+    /// <inheritdoc cref="GrainRunner.Inspect"/>
+    /// <remarks>Call this between requests.</remarks>
+    public JsonElement Inspect(GrainCall call)
+    {
+        using var culture = CommonCulture.Enter();
+        var runner = new GrainRunner(classes, Options, GetSettings);
+        runner.Open(State);
+        return JsonElement.Parse(runner.Inspect(call).Span);
+    }
+
+    /// <summary>
+    /// Copies one grain's record and waiting work into a service of its own, for <see cref="Inspect"/>. Showing a state
+    /// runs constructors and properties of the application. They may hang, so they must not run while the replica
+    /// waits.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
+    public ReplicatedGrainService CopyRecord(GrainPath grain)
+    {
+        var path = classes.Resolve(grain).Path;
+        var copy = new ReplicatedGrainService(classes) { Members = Members };
+        if (Values.FindBytes($"{path}") is { } record)
+            copy.Values.PutBytes($"{path}", record.Span);
+        _ = new Reminders(Values).FindWorkOf(path, copy.Values);
+        return copy;
+    }
+
+    /// <summary>Like <see cref="CopyRecord"/>, with a page of one of the grain's collections.</summary>
+    public ReplicatedGrainService CopyEntries(GrainPath grain, EntryQuery query)
+    {
+        var copy = CopyRecord(grain);
+        var (found, path) = classes.Resolve(grain);
+        using var culture = CommonCulture.Enter();
+        using var transaction = new GrainTransaction(classes, Values, operation: null, caller: null, budget: null);
+        new CollectionReader(transaction, found, path, query).CopyTo(copy.Values);
+        return copy;
+    }
+
+    /// <remarks>
+    /// Decides whether a client may see another client's call in the ledger. Only the read rules of the directly called
+    /// grain count. Otherwise a less protected grain that the call also changed would expose the call's arguments and
+    /// result.
+    /// </remarks>
+    bool ILedgerAccess.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
+    {
+        try
+        {
+            var signed = SignedCall.TryParse(operation);
+            var call = signed?.Call ?? GrainCall.Decode(operation);
+            return signed?.Signer == reader
+                || call is { Grain: "", Call: nameof(GrainCall.Remind) }
+                || (
+                    classes.Find(call.Grain) is { } grain
+                    && AllowsHistory(grain, grain.Interface.Normalize(call.Key), reader)
+                );
+        }
+        catch (OperationRejectedException)
+        {
+            return false; // the operation is not a valid call, so no class allows reading it
+        }
+    }
+
+    bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
+
+    IEnumerable<IEnumerable<byte[]>> IPrefetchedService.PredictKeys(
+        IEnumerable<(ClientId Client, ReadOnlyMemory<byte> Bytes)> operations,
+        RowCache cache
+    ) => new RowPredictor(classes, cache).Predict(operations);
+
+    IEnumerable<byte[]> IPrefetchedService.PredictExpiring(
+        Instant now,
+        int operations,
+        Func<KeyRange, IEnumerable<Row>> scan
+    ) => Feature<CallIdSweeper>().Predict(now, operations, scan);
+
+    string? IDomainSource.DomainOf(ClientId client) => new ClientDirectory(Values, RoleAuthority).DomainOf(client);
+
+    string? IDomainSource.AuthorOf(ReadOnlySpan<byte> operation) =>
+        !SignedCall.IsToken(operation)
+        && GrainCall.Decode(operation) is { Grain: "", Call: nameof(GrainCall.Answer), Args: [_, var answer, ..] }
+            ? ServiceJson.Decode<MemberAnswer>(answer.Json.Span).Member
+            : null;
+
+    /// <remarks>A poll has no personal data, and runs the work of any organisation.</remarks>
+    bool IDomainSource.IsPermanent(ReadOnlySpan<byte> operation) =>
+        !SignedCall.IsToken(operation)
+        && GrainCall.Decode(operation)
+            is {
+                Grain: "",
+                Call: nameof(GrainCall.SetRoles)
+                    or nameof(GrainCall.AllowUsers)
+                    or nameof(GrainCall.RemoveRoles)
+                    or nameof(GrainCall.Remind)
+            };
+
+    private T Feature<T>() => _applier.Features.OfType<T>().Single();
+
+    private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
+        grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);
+
+    private GrainSettings GetSettings() =>
+        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
+}

@@ -1,0 +1,232 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// The caller that made a one-way call or a stream subscription, saved for the work that runs later. The caller's
+/// rights may be revoked meanwhile, so <see cref="ClientDirectory.Readmit"/> must check them again before use.
+/// </summary>
+/// <param name="Client">The id of the key that signed.</param>
+/// <param name="User">
+/// The user on whose behalf the client called, with the user's effective roles at that time; null if there was no user.
+/// </param>
+/// <param name="Relay">For a <see cref="SignedCall"/>, the id of its relay; otherwise null.</param>
+internal sealed record StoredCaller(string Client, GrainUser? User, string? Relay = null);
+
+/// <summary>Stores the names and roles of clients. <see cref="RoleCalls"/> decides who may change them.</summary>
+/// <remarks>
+/// A quorum can reduce a domain's roles, and an import can bring any. So the stored roles are intersected with the
+/// domain's whenever they are read.
+/// </remarks>
+internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList authority)
+{
+    public const string ById = ReportedRows.Clients;
+
+    /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
+    public const string Former = "~former/";
+
+    private const string FormerKey = Former + "key/";
+    private const string FormerName = Former + "name/";
+    private const string ByName = "~client-name/";
+    private const int MaxRoles = 32;
+    private const int MaxUserChars = 320;
+    private const int PageBytes = 8 << 10; // of stored rows, so that a page stays within the size limit of a reply
+
+    public static RowKind[] Rows =>
+        [
+            new(ById, OnImport.Convert, Recovery: OnRecovery.Report),
+            new(Former, OnImport.Convert),
+            new(ByName, OnImport.Rebuild),
+        ];
+
+    public static bool Contains(ServiceState state, ClientId client) => state.Contains($"{ById}{client}");
+
+    /// <summary>Gets a client with the roles that count now; null if it has no name.</summary>
+    public ClientInfo? Find(ClientId client) => FindStored(client) is { } stored ? Confine(stored) : null;
+
+    /// <summary>Gets a client as its authority has set it. Never authorize by these roles.</summary>
+    public ClientInfo? FindStored(ClientId client) => state.Get<ClientInfo>($"{ById}{client}");
+
+    /// <inheritdoc cref="IDomainSource.DomainOf"/>
+    public string? DomainOf(ClientId client) => FindStored(client)?.Domain ?? state.Get<string>($"{FormerKey}{client}");
+
+    /// <summary>Gets the domain that may give a name. A name without an @ gets one only from an import.</summary>
+    public string? DomainOf(string name) =>
+        Domain.In(name)
+        ?? (
+            ClientId.TryParse(state.Get<string>(ByName + name), out var holder)
+                ? DomainOf(holder)
+                : state.Get<string>(FormerName + name)
+        );
+
+    /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
+    public List<ClientInfo> List(string after)
+    {
+        List<ClientInfo> page = [];
+        var bytes = 0;
+        foreach (var (_, stored) in state.RangeBytes(ById, after + '\0'))
+        {
+            page.Add(Confine(state.Decode<ClientInfo>(stored)));
+            bytes += stored.Length;
+            if (bytes >= PageBytes)
+                break;
+        }
+
+        return page;
+    }
+
+    /// <exception cref="OperationRejectedException">The name is malformed.</exception>
+    public static void RequireName(string name)
+    {
+        if (!Domain.IsRole(name) || name[0] == '@' || (Domain.In(name) is { } domain && !Domain.IsName(domain)))
+            throw new OperationRejectedException(
+                $"A name has {Domain.RoleRule}. It may end with one @ and a domain, which has {Domain.NameRule}."
+            );
+    }
+
+    /// <summary>Adds a client, or replaces its name, roles and grant.</summary>
+    /// <exception cref="OperationRejectedException">The entry is malformed, or its name is in use.</exception>
+    public void Set(ClientId client, ClientInfo entry)
+    {
+        RequireName(entry.Name);
+        if (entry.Users is { } grant && !Domain.IsName(grant.Domain))
+            throw new OperationRejectedException($"A domain has {Domain.NameRule}.");
+        entry = MapRoles(entry with { Id = $"{client}" }, Normalize);
+        if (state.Get<string>(ByName + entry.Name) is { } other && other != entry.Id)
+            throw new OperationRejectedException(
+                $"The client {other} has the name {entry.Name}. Remove that client first, or choose another name."
+            );
+        if (FindStored(client) is { } earlier && earlier.Name != entry.Name)
+            ReleaseName(earlier);
+        state.Put(ByName + entry.Name, entry.Id);
+        state.Put($"{ById}{client}", entry);
+    }
+
+    /// <summary>Adds a client of an export. Its name stays as it is, because grains have it in their keys and values.</summary>
+    /// <param name="defaultDomain">For an entry that shows no domain; null for none.</param>
+    /// <returns>The roles of the client and of its grant that its domain lacks, each with that domain.</returns>
+    /// <exception cref="InvalidDataException">The entry does not fit the cluster's domains.</exception>
+    /// <inheritdoc cref="Set" path="/exception"/>
+    public IEnumerable<(string Domain, string Role)> Import(ClientInfo entry, string? defaultDomain)
+    {
+        if (!ClientId.TryParse(entry.Id, out var client))
+            throw new InvalidDataException("A client's id has 32 hexadecimal digits.");
+        var domain = Domain.In(entry.Name) ?? entry.Domain;
+        if (authority.HasDomains)
+        {
+            domain ??= entry.Users?.Domain
+                ?? defaultDomain
+                ?? throw new InvalidDataException(
+                    $"The name {entry.Name} has no domain. Add a \"domain\" to its json, or give --default-domain."
+                );
+            if (authority.Find(domain) is null)
+                throw new InvalidDataException(
+                    $"{entry.Name} is in the domain {domain}. Add that with --role-authority."
+                );
+            if ((entry.Users?.Domain ?? domain) != domain || (entry.Domain ?? domain) != domain)
+                throw new InvalidDataException(
+                    $"{entry.Name} is in the domain {domain}, but its json also names another."
+                );
+        }
+
+        Set(client, entry with { Domain = domain });
+        return authority.Find(domain) is { } own
+            ? entry.Roles.Concat(entry.Users?.Roles ?? []).Except(own.Roles).Select(role => (own.Name, role))
+            : [];
+    }
+
+    /// <summary>
+    /// Checks that a client may call on behalf of a user. Returns the user with only the roles that the client may
+    /// grant.
+    /// </summary>
+    /// <exception cref="UnauthorizedAccessException">The client may not call for this user.</exception>
+    public ClientInfo Admit(ClientId client, UserGrant? grant, GrainUser user) =>
+        TryAdmit(client, grant, user, out var problem)
+        ?? throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
+
+    /// <summary>Says why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
+    public string? FindRelayRefusal(ClientId relay, ClientId signer)
+    {
+        if (Find(relay)?.Users is not { } grant)
+            return $"The client {relay} may relay no calls. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'.";
+        return FindStored(signer) is { IsRelayed: true } user && user.Domain == grant.Domain
+            ? null
+            : $"The key {signer} is not enrolled as a user of {grant.Domain}. That domain's authority can enroll it, with EnrollUserAsync or 'pbft grains roles set --relayed'.";
+    }
+
+    /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
+    /// <param name="listed">The clients that may use the cluster; null if all may.</param>
+    /// <returns>Null if the client is no longer listed, or may no longer call for the user.</returns>
+    public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller, IClientList? listed)
+    {
+        if (caller is null || !ClientId.TryParse(caller.Client, out var client))
+            return null;
+        if (caller.Relay is not null)
+            return FindStored(client) is { IsRelayed: true } ? (client, null) : null;
+        if (listed?.Allows(client) == false)
+            return null;
+        if (caller.User is null)
+            return (client, null);
+        return TryAdmit(client, Find(client)?.Users, caller.User, out _) is { } user ? (client, user) : null;
+    }
+
+    public void Remove(ClientId client)
+    {
+        if (FindStored(client) is not { } known)
+            return;
+        ReleaseName(known);
+        state.Delete($"{ById}{client}");
+        if (authority.HasDomains)
+            state.Put($"{FormerKey}{client}", known.Domain);
+    }
+
+    private static ClientInfo MapRoles(ClientInfo entry, Func<IReadOnlyList<string>, string[]> map) =>
+        entry with
+        {
+            Roles = map(entry.Roles),
+            Users = entry.Users is { } grant ? grant with { Roles = map(grant.Roles) } : null,
+        };
+
+    private static string[] Normalize(IReadOnlyList<string> roles) =>
+        roles.Count <= MaxRoles && roles.All(Domain.IsRole)
+            ? [.. roles.Distinct().Order(StringComparer.Ordinal)]
+            : throw new OperationRejectedException(
+                $"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles."
+            );
+
+    private void ReleaseName(ClientInfo holder)
+    {
+        state.Delete(ByName + holder.Name);
+        if (holder.Domain is not null)
+            state.Put(FormerName + holder.Name, holder.Domain);
+    }
+
+    private ClientInfo Confine(ClientInfo stored)
+    {
+        if (!authority.HasDomains)
+            return stored;
+        var approved = authority.Find(stored.Domain)?.Roles ?? [];
+        // A cluster that has got its first domain after an import can have a grant for a foreign domain.
+        var own = stored.Users is { } grant && grant.Domain != stored.Domain ? stored with { Users = null } : stored;
+        return MapRoles(own, roles => [.. roles.Where(role => approved.Contains(role))]);
+    }
+
+    private ClientInfo? TryAdmit(ClientId client, UserGrant? grant, GrainUser user, out string? problem)
+    {
+        problem =
+            grant is null
+                ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
+            : Domain.In(user.Name) != grant.Domain
+                ? $"The names of its users end with @{grant.Domain}, and have no other @. Write any other as %40."
+            : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
+                ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
+            : state.Contains(ByName + user.Name) ? "A client has that name."
+            : state.Contains(FormerName + user.Name) ? "A key has had that name, so only a key can have it again."
+            : null;
+        return problem is null
+            ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain }
+            : null;
+    }
+}

@@ -1,0 +1,217 @@
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Executes the built-in calls for names and roles, and confines each authority to its <see cref="Domain"/> (ADR 0077).
+/// </summary>
+/// <remarks>
+/// The methods throw an <see cref="UnauthorizedAccessException"/> if the caller lacks the right, and an
+/// <see cref="OperationRejectedException"/> for other refusals. Those that change a client return its new entry.
+/// </remarks>
+internal sealed class RoleCalls(GrainTransaction transaction)
+{
+    /// <inheritdoc cref="HistoryText.Names"/>
+    public const string HistorySubject = HistoryText.Names;
+
+    private const string NoDomain = HistoryText.NoDomain;
+
+    // What a change counts for without its roles: its entry in the history, the client's rows, and their later removal.
+    private const int BytesPerChange = 2048;
+
+    // A role can be in a client's own list and in its grant, both in the entry and in the client's row.
+    private const int CopiesOfRole = 4;
+    private const int BytesAroundRole = 4;
+
+    private readonly ClientDirectory _clients = transaction.Clients;
+    private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
+
+    public List<ClientInfo> List(string after)
+    {
+        RequireReader();
+        return _clients.List(after);
+    }
+
+    public GrainHistoryPage ReadHistory(string domain, HistoryQuery query)
+    {
+        RequireReader();
+        if (domain != NoDomain && _authority.Find(domain) is null)
+            throw new OperationRejectedException(
+                $"The cluster has no such domain. The changes of an authority without a domain are under '{NoDomain}'."
+            );
+        return new HistoryStore(transaction.State, new(HistorySubject, domain)).Read(query);
+    }
+
+    /// <param name="idOrConsent">The client's id, or its <see cref="KeyConsent"/>.</param>
+    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles, bool isRelayed)
+    {
+        var domain = RequireAuthority();
+        var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
+        ClientDirectory.RequireName(name);
+        var before = FindOwn(
+            domain,
+            client,
+            "A key stays in its first domain, so its holder needs a new key to join another."
+        );
+        var entry = new ClientInfo($"{client}", name, roles)
+        {
+            Users = before?.Users,
+            Domain = _clients.DomainOf(name),
+            IsRelayed = isRelayed || before is { IsRelayed: true },
+        };
+        if (entry is { IsRelayed: true, Domain: null })
+            throw new OperationRejectedException(
+                "The name of a user whose calls are relayed must end with @ and the domain of the relay's grant."
+            );
+        RequireApproved(domain, entry.Domain, roles, "give only names that");
+        if (domain is not null && OwnerOf(client) is null)
+        {
+            GrainMeter.Charge(GrainPrices.StepsPerSignature);
+            KeyConsent.Require(idOrConsent, client, domain.Name);
+        }
+
+        return Replace(nameof(GrainCall.SetRoles), domain, client, before, entry);
+    }
+
+    public string? CheckSigner(string id) => _clients.FindRelayRefusal(transaction.Caller ?? default, ParseId(id));
+
+    public ClientInfo? AllowUsers(string id, UserGrant? users)
+    {
+        var domain = RequireAuthority();
+        var client = ParseId(id);
+        var before = FindOwn(domain, client)
+            ?? throw new OperationRejectedException($"The client {client} has no name. Give it one first.");
+        if (users is not null)
+            RequireApproved(domain, users.Domain, users.Roles, "let a client call only for users whose names");
+        return Replace(nameof(GrainCall.AllowUsers), domain, client, before, before with { Users = users });
+    }
+
+    public ClientInfo? RemoveRoles(string id)
+    {
+        var domain = RequireAuthority();
+        var client = ParseId(id);
+        return Replace(nameof(GrainCall.RemoveRoles), domain, client, FindOwn(domain, client), after: null);
+    }
+
+    /// <summary>Lets only authorities, members and this replica's operator read the names of all domains.</summary>
+    private void RequireReader()
+    {
+        if (transaction.Caller is not { } caller)
+            return;
+        if (
+            transaction.User is not null
+            || !(_authority.Contains(caller) || transaction.Members.Clients.Contains(caller))
+        )
+            throw new UnauthorizedAccessException(
+                $"Only role authorities and members may list names and their changes, and the client {caller} is neither. In a cluster without a list of clients, a member uses its administrator's key."
+            );
+    }
+
+    private static ClientId ParseId(string text) =>
+        ClientId.TryParse(text, out var client)
+            ? client
+            : throw new OperationRejectedException("A client's id has 32 hexadecimal digits.");
+
+    private static void RequireApproved(Domain? own, string? domain, IEnumerable<string> roles, string right)
+    {
+        if (own is null)
+            return;
+        if (domain != own.Name)
+            throw new UnauthorizedAccessException($"This authority may {right} end with @{own.Name}.");
+        if (roles.Except(own.Roles).Any())
+            throw new UnauthorizedAccessException(
+                $"The domain {own.Name} has only these roles: {string.Join(", ", own.Roles.DefaultIfEmpty("none"))}. The members can add one with 'pbft members propose --role-authority'."
+            );
+    }
+
+    private static bool IsReduction(ClientInfo? before, ClientInfo? after) =>
+        after is null
+        || (
+            after.Name == before?.Name
+            && after.IsRelayed == before.IsRelayed
+            && !after.Roles.Except(before.Roles).Any()
+            && (
+                after.Users is not { } grant
+                || (grant.Domain == before.Users?.Domain && !grant.Roles.Except(before.Users.Roles).Any())
+            )
+        );
+
+    /// <summary>Describes a change so that each entry of the history can be read, and proven, alone.</summary>
+    private static IEnumerable<StoredChange> Describe(ClientInfo? before, ClientInfo? after)
+    {
+        var client = after ?? before!;
+        yield return StoredChange.Of("client", client.Id);
+        yield return StoredChange.Of("name", client.Name);
+        yield return after is null ? StoredChange.Removed("roles") : StoredChange.Of("roles", after.Roles.ToArray());
+        if (after is { IsRelayed: true })
+            yield return StoredChange.Of("isRelayed", true);
+        if (after?.Users is { } grant)
+            yield return StoredChange.Of("users", grant with { Roles = grant.Roles.ToArray() });
+        else if (before?.Users is not null)
+            yield return StoredChange.Removed("users");
+    }
+
+    /// <returns>The caller's domain; null if the caller is not confined.</returns>
+    private Domain? RequireAuthority() =>
+        transaction is { Caller: { } caller, User: null } && _authority.Contains(caller)
+            ? _authority.DomainOf(caller)
+            : throw new UnauthorizedAccessException(
+                _authority.IsEmpty
+                    ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
+                    : $"Only the role authority ({string.Join(", ", _authority)}) may change roles, and the client {transaction.Caller} is not it."
+            );
+
+    private string? OwnerOf(ClientId client) => _clients.DomainOf(client) ?? _authority.DomainOf(client)?.Name;
+
+    /// <summary>Gets a client's stored entry, and throws unless the key is free or of this domain.</summary>
+    private ClientInfo? FindOwn(
+        Domain? domain,
+        ClientId client,
+        string advice = "Only the authority of its own domain can change its rights."
+    )
+    {
+        var stored = _clients.FindStored(client);
+        var owner = OwnerOf(client);
+        return domain is null || owner == domain.Name || (owner is null && stored is null)
+            ? stored
+            : throw new UnauthorizedAccessException($"The key {client} does not belong to {domain.Name}. {advice}");
+    }
+
+    /// <summary>
+    /// Keeps a member's authority from filling the state with a history that nobody can delete. The domains have equal
+    /// shares of half of the quota. Each change counts as the largest that the domain's roles allow.
+    /// </summary>
+    private void RequireRoom(Domain domain)
+    {
+        var bytesPerChange =
+            BytesPerChange + (CopiesOfRole * domain.Roles.Sum(static role => role.Length + BytesAroundRole));
+        var limit = transaction.Call!.Runner.Options.MaxStateBytes / 2 / _authority.Domains.Length / bytesPerChange;
+        if (new HistoryStore(transaction.State, new(HistorySubject, domain.Name)).Header.Last >= limit)
+            throw new OperationRejectedException(
+                $"The domain {domain.Name} has made the {limit} changes that fit its share of the quota, so it can only remove names. The members can raise MaxStateMiB."
+            );
+    }
+
+    private ClientInfo? Replace(string method, Domain? domain, ClientId client, ClientInfo? before, ClientInfo? after)
+    {
+        if (after is not null && domain is { Member: not null })
+            RequireRoom(domain);
+        var revision = transaction.State.Revision;
+        if (after is null)
+            _clients.Remove(client);
+        else
+            _clients.Set(client, after);
+        if (transaction.State.Revision != revision)
+            HistoryFeature.Append(
+                transaction,
+                new(HistorySubject, domain?.Name ?? NoDomain),
+                method,
+                [.. Describe(before, _clients.FindStored(client))]
+            );
+
+        // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
+        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after);
+        return _clients.Find(client);
+    }
+}

@@ -1,0 +1,253 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Stores all <see cref="ScheduledWork"/> of the grains in the replicated state.</summary>
+/// <remarks>
+/// Work that must stay in order waits in a FIFO channel. Each sending grain has a channel for its one-way calls, and
+/// each stream has a channel for its items. The first item of each channel, and all other work, is listed in
+/// <see cref="FairQueue"/>, which decides what runs next (ADR 0065).
+/// </remarks>
+internal sealed class Reminders(ServiceState state)
+{
+    public const string ByTime = ReportedRows.Scheduled;
+
+    private const string PollKey = "~poll";
+    private const string ByName = "~reminder/";
+
+    /// <summary>
+    /// The prefix of an index of the listed work, by the time when it was first due. The work that is not listed waits
+    /// in a channel, behind older work.
+    /// </summary>
+    private const string ByAge = "~age/";
+
+    private const string Channels = ByTime + "channel/";
+
+    /// <summary>
+    /// The size limit of work that is not postponed. Postponing enlarges a record, and must not fail, because it happens
+    /// after ordering.
+    /// </summary>
+    private const int MaxNewBytes = ServiceState.MaxBytes - 1024;
+
+    public static RowKind[] Rows =>
+        [
+            new(ByTime, OnImport.Convert, Recovery: OnRecovery.Report),
+            new(ByName, OnImport.Rebuild),
+            new(ByAge, OnImport.Rebuild),
+            new(PollKey, OnImport.Rebuild),
+            new(FairQueue.Prefix, OnImport.Rebuild),
+        ];
+
+    public FairQueue Lanes { get; } = new(state);
+
+    /// <summary>True if the last poll began with a suspect lane, so that the next poll begins with other work.</summary>
+    public bool WasLastPollSuspect
+    {
+        get => state.Contains(PollKey);
+        set
+        {
+            if (value)
+                state.Put(PollKey, value);
+            else
+                state.Delete(PollKey);
+        }
+    }
+
+    /// <summary>When the work that runs next is due, in microseconds; null if there is none.</summary>
+    public long? FirstDue => new[] { Lanes.NextRegular?.Due, Lanes.NextSuspect?.Due }.Min();
+
+    /// <summary>The work that was due first, whether or not it has been tried since; null if there is none.</summary>
+    public WaitingWork? Oldest =>
+        state.Range<string>(ByAge).FirstOrDefault() is ({ } key, var name)
+            ? new(name, FairQueue.DueOf(key[ByAge.Length..]))
+            : null;
+
+    public IEnumerable<ScheduledWork> All => state.Range<ScheduledWork>(ByTime).Select(static entry => entry.Value);
+
+    /// <summary>Returns the next work of the lanes that are not suspect if it is due; otherwise null.</summary>
+    public ScheduledWork? FindDue(Instant now) => LoadIfDue(Lanes.NextRegular, now);
+
+    /// <summary>Returns the first item in the channel of some work; null if there is none.</summary>
+    public ScheduledWork? FindFirstInChannelOf(ScheduledWork work) => FindFirst(PrefixOf(work));
+
+    /// <summary>Returns the next work of the suspect lanes if it is due; otherwise null.</summary>
+    public ScheduledWork? FindSuspect(Instant now) => LoadIfDue(Lanes.NextSuspect, now);
+
+    /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
+    public void Set(Reminder reminder) => Add(reminder);
+
+    /// <param name="now">The agreed time. It is needed only if the work is overdue, so that it jumps no queue.</param>
+    /// <exception cref="OperationRejectedException">The work is too large. Nothing has changed.</exception>
+    public void Add(ScheduledWork work, Instant now = default)
+    {
+        // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
+        var stored = state.Encode(work);
+        if (work.Postponements == 0 && stored.Length > MaxNewBytes)
+            throw new OperationRejectedException(
+                $"The {work.Describe()} {work.Grain}.{work.Name} takes {stored.Length} bytes, and the limit is {MaxNewBytes}. Let the receiver fetch the data."
+            );
+        if (work is Reminder)
+        {
+            Cancel(work.Path, work.Name);
+            state.Put(IdOf(work.Path, work.Name), work.Due);
+        }
+
+        var (prefix, id) = (PrefixOf(work), IdOf(work));
+        var first = prefix == ByTime ? null : state.Keys(prefix).FirstOrDefault();
+        Invariant.Require(id != first, "an item enters its channel once");
+        if (first is null || string.CompareOrdinal(id, first) <= 0)
+        {
+            List(work, prefix, now);
+            // The delivery of an error takes the place of the failed item, at the front of its channel.
+            if (first is not null && FindFirst(prefix) is { } displaced)
+                Unlist(displaced);
+        }
+
+        state.PutBytes(prefix + id, stored);
+    }
+
+    /// <summary>Removes work that has its turn, and lists the next item of its channel.</summary>
+    public void Take(ScheduledWork work, Instant now)
+    {
+        Invariant.RequireAtMost(work.Due, now.Microseconds, "work runs only when it is due");
+        var prefix = PrefixOf(work);
+        Delete(prefix, work);
+        if (FindFirst(prefix) is { } next)
+        {
+            Invariant.RequireAtLeast(next.Due, work.Due, "the items of a channel run in order");
+            List(next, prefix, now);
+        }
+
+        Lanes.CountTowardsProbation(Lane.Of(work));
+        Unlist(work);
+    }
+
+    /// <summary>Moves postponed work to a later time, because the replicas have again not agreed on it.</summary>
+    public void PostponeAgain(ScheduledWork work, Instant now)
+    {
+        Delete(ByTime, work);
+        Add(work.Postponed(now));
+        Unlist(work); // last, because a probation ends when no postponed work is listed
+    }
+
+    /// <summary>Removes a reminder or a callback before its turn.</summary>
+    public void Cancel(ScheduledWork work)
+    {
+        Invariant.Require(PrefixOf(work) == ByTime, "work in a channel is never cancelled");
+        Delete(ByTime, work);
+        Unlist(work);
+    }
+
+    public void Cancel(GrainPath grain, string name)
+    {
+        var id = IdOf(grain, name);
+        if (state.Contains(id))
+            Cancel(
+                state.GetExisting<ScheduledWork>(
+                    ByTime + FairQueue.IdOf(state.Get<long>(id), id),
+                    "a reminder is stored under its due time"
+                )
+            );
+    }
+
+    public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));
+
+    /// <summary>The names of a grain's reminders. The current call's work budget is charged for each.</summary>
+    public IEnumerable<string> NamesOf(GrainPath grain)
+    {
+        foreach (var name in state.Keys(IdOf(grain, "")))
+        {
+            GrainMeter.Charge(GrainPrices.StepsPerLookup);
+            yield return name;
+        }
+    }
+
+    /// <summary>
+    /// Finds a grain's first reminders by name, and the first one-way calls in its channel. Other work is stored only
+    /// under its time or its stream, so finding it would take a scan.
+    /// </summary>
+    /// <param name="copy">Gets the rows that were read, so that it gives the same answer; null for none.</param>
+    /// <returns>Null if there is no such work.</returns>
+    public GrainWork? FindWorkOf(GrainPath grain, ServiceState? copy = null)
+    {
+        var hasMore = false;
+        var reminders = ReadFirst<long>(IdOf(grain, ""))
+            .ConvertAll(entry =>
+            {
+                var key = ByTime + FairQueue.IdOf(entry.Value, entry.Key);
+                var work = state.GetExisting<ScheduledWork>(key, "a reminder is stored under its due time");
+                copy?.Put(key, work);
+                return WaitingReminder.Of((Reminder)work);
+            });
+        var calls = ReadFirst<ScheduledWork>(ChannelOf(OneWayCall.ChannelOf($"{grain}")))
+            .ConvertAll(static entry => WaitingCall.Of(entry.Value));
+        return reminders is [] && calls is [] && !hasMore ? null : new(reminders, calls, hasMore);
+
+        List<(string Key, T Value)> ReadFirst<T>(string prefix)
+        {
+            List<(string, T)> entries = [];
+            var size = 0;
+            foreach (var (key, bytes) in state.RangeBytes(prefix))
+            {
+                copy?.PutBytes(key, bytes.Span);
+                size += bytes.Length;
+                if (entries.Count == GrainWork.MaxItems || size > GrainWork.MaxBytes)
+                {
+                    hasMore = true;
+                    break;
+                }
+
+                entries.Add((key, state.Decode<T>(bytes)));
+            }
+
+            return entries;
+        }
+    }
+
+    public static string IdOf(GrainPath grain, string name) => $"{ByName}{grain.Prefix}{name}";
+
+    private static string IdOf(ScheduledWork work) => FairQueue.IdOf(work.Due, work.SortKey);
+
+    private static string AgeKeyOf(ScheduledWork work) =>
+        ByAge + FairQueue.IdOf(work.WaitingSince ?? work.Due, IdOf(work));
+
+    /// <summary>The prefix of the work's channel, or <see cref="ByTime"/> if the work has no channel.</summary>
+    private static string PrefixOf(ScheduledWork work) =>
+        work is { Postponements: 0, Channel: { } name } ? ChannelOf(name) : ByTime;
+
+    /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
+    private static string ChannelOf(string name) =>
+        $"{Channels}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16))}/";
+
+    private ScheduledWork? FindFirst(string prefix) =>
+        prefix == ByTime ? null : state.Range<ScheduledWork>(prefix).FirstOrDefault().Value;
+
+    private ScheduledWork? LoadIfDue(LaneHead? head, Instant now) =>
+        head?.Due <= now.Microseconds
+            ? state.GetExisting<ScheduledWork>(head.Key, "the work in a lane is stored")
+            : null;
+
+    private void Delete(string prefix, ScheduledWork work)
+    {
+        state.DeleteExisting(prefix + IdOf(work), "work leaves its queue once");
+        if (work is Reminder)
+            state.DeleteExisting(IdOf(work.Path, work.Name), "a reminder is indexed by its name");
+    }
+
+    private void List(ScheduledWork work, string prefix, Instant now)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerListing);
+        Lanes.Add(Lane.Of(work), prefix, IdOf(work), now);
+        state.Put(AgeKeyOf(work), $"{work.Grain}.{work.Method}");
+    }
+
+    private void Unlist(ScheduledWork work)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerListing);
+        Lanes.Remove(Lane.Of(work), IdOf(work));
+        state.DeleteExisting(AgeKeyOf(work), "the work in a lane is indexed by its age");
+    }
+}

@@ -1,0 +1,243 @@
+using System.Text;
+using System.Text.Json;
+using System.Text.Unicode;
+using MessagePack;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Builds the initial state of the grains from the lines of an export, which may be in any order. Each line is one key
+/// and value of the replicated state.
+/// </summary>
+/// <remarks>
+/// The import checks that the grain classes can read everything that it accepts. The <see cref="RowKind"/> of a
+/// row says what becomes of it.
+/// </remarks>
+internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options) : IGrainImport
+{
+    private readonly CallFeature[] _features = GrainFeatures.ForCalls();
+    private readonly List<byte[]> _hidden = [];
+    private ulong _checksum; // of all lines
+    private Action<Type, string>? _checkEnum;
+
+    public GrainClasses Classes => classes;
+
+    public ServiceState State { get; } = new(store);
+
+    /// <summary>After the first pass, a position that precedes all batches, and that no import of other lines has.</summary>
+    public EventPosition Start => new(0, 1, GrainOperation.FirstIndexOf(_checksum));
+
+    /// <summary>How many events and call ids were left out.</summary>
+    public long LeftOut { get; set; }
+
+    public RoleAuthorityList RoleAuthority { get; init; } = [];
+
+    /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
+    public string? DefaultDomain { get; init; }
+
+    public long Grains { get; private set; }
+
+    /// <summary>How many named clients were imported.</summary>
+    public long Clients { get; private set; }
+
+    /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>
+    public HashSet<(string Domain, string Role)> UnapprovedRoles { get; } = [];
+
+    /// <summary>The members that the checked lines lack.</summary>
+    public MissingMembers Missing { get; } = new();
+
+    public string[] DescribeMissing() => Missing.Describe();
+
+    /// <summary>The first pass: writes the key and value of one line to the store.</summary>
+    /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
+    public void Write(Row entry)
+    {
+        _checksum = unchecked(_checksum + OperationRunner.SeedOf(Digest.Of(entry.Encoded), position: 0));
+        if (entry.KeySpan is [OrderedStore.HiddenMark, _, ..])
+        {
+            _hidden.Add(entry.KeySpan[1..].ToArray());
+            return;
+        }
+
+        var key = KeyOf(entry);
+        var kind = GrainFeatures.KindOf(key);
+        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && State.Contains(key))
+            throw new InvalidDataException($"An earlier line has the same key, {key}.");
+        if (!key.StartsWith('~') || kind?.Import == OnImport.Copy)
+            State.PutBytes(key, entry.Value.Span);
+        else if (kind is null)
+            throw new InvalidDataException("No grain's key begins with a tilde.");
+        else if (!Array.Exists(_features, feature => feature.TryImport(this, kind, key, entry.Value)))
+            WriteReserved(kind, key, entry.Value);
+    }
+
+    /// <summary>
+    /// Deletes the leftover entries of cleared collections. A large collection is deleted gradually, so an export can
+    /// still contain such entries.
+    /// </summary>
+    /// <exception cref="InvalidDataException">The classes conflict with what the lines say of their data.</exception>
+    public void EndWriting()
+    {
+        // No derived row is imported, and a new index or generation of markers may get the prefix of a deleted one.
+        _hidden.RemoveAll(static prefix =>
+            GrainFeatures.KindOf(Encoding.UTF8.GetString(prefix.AsSpan().TrimStart(ServiceState.FurtherPart)))?.Import
+            == OnImport.Rebuild
+        );
+        _hidden.ForEach(prefix => store.DeletePrefix(prefix));
+
+        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        var check = new StoredStateCheck(transaction, options);
+        Array.ForEach(_features, feature => feature.BeginCheck(check));
+        if (check.Losses.Values.FirstOrDefault() is { } conflicts)
+            throw new InvalidDataException($"These classes would misread the data. {conflicts}");
+        _checkEnum = check.CheckEnum;
+    }
+
+    /// <summary>The second pass: checks that the grain classes can read the data of a line.</summary>
+    /// <remarks>A value that is too large for a call to convert, such as many bytes in Base64, is converted here.</remarks>
+    /// <inheritdoc cref="Write" path="/exception"/>
+    public void Check(Row entry)
+    {
+        if (entry.KeySpan is [OrderedStore.HiddenMark, ..])
+            return;
+        var key = Missing.Key = KeyOf(entry);
+        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        var check = new StoredStateCheck(transaction, options, remedy: "", Missing)
+        {
+            CheckEnum = _checkEnum,
+            Rewritten = [],
+        };
+        var problem =
+            key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
+                ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
+            : !key.StartsWith('~')
+                ? FindProblem(
+                    check,
+                    GrainPath.Parse(key)
+                        ?? throw new InvalidDataException(
+                            "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
+                        )
+                )
+            : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
+                ? FindProblem(check, ValueLocation.Parse(key), bytes)
+            : GrainFeatures.KindOf(key) is { } kind
+                ? _features
+                    .Select(feature => feature.CheckImported(check, kind, key))
+                    .FirstOrDefault(static found => found is not null)
+            : null;
+        if (problem is not null)
+            throw new InvalidDataException($"{key} cannot be read: {problem}");
+        foreach (var (name, current) in check.Rewritten)
+            Rewrite(key, name, current);
+    }
+
+    /// <summary>Completes the state after the second pass.</summary>
+    public void EndChecking() => Array.ForEach(_features, feature => feature.EndChecking(this));
+
+    /// <summary>Reads a record of this library. People write such lines, so it is strict JSON, without a null for a name.</summary>
+    public static T Read<T>(ReadOnlyMemory<byte> value) =>
+        StoredForm.ToJson(value) is var json && json.AsSpan().SequenceEqual("null"u8)
+            ? throw new InvalidDataException("Its json is null.")
+            : ServiceJson.Decode<T>(json);
+
+    /// <summary>True if a stored object has this discriminator.</summary>
+    public static bool IsOfType(ReadOnlyMemory<byte> value, string wanted) =>
+        JsonElement.Parse(StoredForm.ToJson(value)) is { ValueKind: JsonValueKind.Object } json
+        && json.TryGetProperty(MemberSet.Discriminator, out var type)
+        && type.ValueEquals(wanted);
+
+    private static string KeyOf(Row entry) =>
+        Utf8.IsValid(entry.KeySpan)
+            ? Encoding.UTF8.GetString(entry.KeySpan)
+            : throw new InvalidDataException("Its key is not UTF-8.");
+
+    /// <summary>Replaces a collection entry, or one member of a grain's record.</summary>
+    private void Rewrite(string key, string member, byte[] value)
+    {
+        if (key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
+        {
+            State.PutBytes(key, value);
+            return;
+        }
+
+        var record = new GrainRecord(State.FindBytes(key));
+        record.Set(member, value);
+        record.Save(State, key);
+    }
+
+    private void WriteReserved(RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        switch (kind)
+        {
+            case { Prefix: ClientDirectory.ById }:
+                UnapprovedRoles.UnionWith(
+                    new ClientDirectory(State, RoleAuthority).Import(Read<ClientInfo>(value), DefaultDomain)
+                );
+                Clients++;
+                break;
+            case { Prefix: ClientDirectory.Former }:
+                State.Put(key, Read<string>(value));
+                break;
+            case { Prefix: Reminders.ByTime }
+                when IsOfType(value, "reminder") && Read<ScheduledWork>(value) is Reminder reminder:
+                new Reminders(State).Set(
+                    reminder.IsValid
+                        ? reminder
+                        : throw new InvalidDataException("The reminder's name or times are out of range.")
+                );
+                break;
+            case { Prefix: Reminders.ByTime } or { Import: OnImport.Refuse }:
+                throw new InvalidDataException(
+                    "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
+                );
+            case { Import: OnImport.LeaveOut }:
+                LeftOut++;
+                break;
+            default:
+                Invariant.Require(kind.Import == OnImport.Rebuild, "the owner of a row that must be converted does so");
+                break;
+        }
+    }
+
+    private string? FindProblem(StoredStateCheck check, GrainPath path)
+    {
+        var bytes = State.FindBytes($"{path}")!.Value;
+        if (
+            MessagePackCode.ToMessagePackType(bytes.Span[0]) != MessagePackType.Map
+            || new GrainRecord(bytes) is not { Members.Count: > 0 } record
+        )
+            return "its json must be an object with the grain's $fields, or its states by name.";
+        Grains++;
+        if (record.Find(GrainRecord.Fields) is null && classes.Find(path.Name) is { } grain)
+            Missing.Add(grain.Fields.Members.Members, isRead: null);
+        foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
+        {
+            var header = CollectionHeader.Parse(value);
+            if (
+                header
+                    is not { Id: > 0 and <= WireLimits.MaxNumber, Count: > 0, Head: >= 0 and <= WireLimits.MaxNumber }
+                || State.Keys(header.PrefixIn(path, member[..^1])).Count() != header.Count
+            )
+                return $"'{member}' must be [id, count, 0], with the id and the number of its entries.";
+            // New collections take their ids from the store's revision counter. Advance it, so that this id is not
+            // reused.
+            store.Revision = Math.Max(store.Revision, header.Id);
+        }
+
+        return check.FindLoss(path, record, readsEntries: false);
+    }
+
+    private string? FindProblem(StoredStateCheck check, ValueLocation entry, ReadOnlyMemory<byte> bytes)
+    {
+        if (entry is not { Grain: var owner, Collection: { } name, IsClearing: false })
+            return "it is not the key of an entry of a collection.";
+        return
+            new GrainRecord(State.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
+            && CollectionHeader.Parse(stored) is var header
+            && header.Id == entry.CollectionId
+            ? check.FindLoss(owner, name, header, entry.Text, bytes)
+            : $"the line of {owner} has no collection '{name}' with the id {entry.CollectionId}.";
+    }
+}

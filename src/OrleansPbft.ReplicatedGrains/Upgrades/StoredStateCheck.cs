@@ -1,0 +1,246 @@
+using System.Buffers;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
+/// </summary>
+/// <param name="options">The cluster's options; null for the defaults.</param>
+internal sealed class StoredStateCheck(
+    GrainTransaction transaction,
+    ProtocolOptions? options,
+    string remedy = StoredStateCheck.Remedy,
+    MissingMembers? missing = null
+)
+{
+    public const string Remedy =
+        "Keep each stored member with its type, and each stored enum value. Give a renamed member its old [Id], or if it was stored without an id, its old name as [JsonPropertyName]. Give "
+        + "a renamed enum value [JsonStringEnumMemberName], and a new constructor parameter a default. "
+        + "To drop a member on purpose, name it in [Retired] on its class.";
+
+    /// <summary>A smaller value is not written back by the check, because that would double the check's time.</summary>
+    private const int MinRewrittenBytes = 4 << 10;
+
+    // A quarter of a call's limit is left for the call's own changes and its result.
+    private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
+
+    /// <summary>
+    /// If not null, a value that no call could write back is no loss. This list gets its name, and its bytes in the form
+    /// of the current classes.
+    /// </summary>
+    public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
+
+    public GrainTransaction Transaction => transaction;
+
+    /// <inheritdoc cref="ValueReader.CheckEnum"/>
+    public Action<Type, string>? CheckEnum { get; set; }
+
+    public ValueReader Reader => new(transaction, IsExact: true) { Missing = missing, CheckEnum = CheckEnum };
+
+    public ServiceState State => transaction.State;
+
+    public GrainClasses Classes => transaction.Classes;
+
+    /// <summary>The first message for each grain type that would lose data.</summary>
+    public SortedDictionary<string, string> Losses => field ??= new(StringComparer.Ordinal);
+
+    /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
+    /// <returns>One message for each grain type that would lose data, with its conflicts or else its first loss.</returns>
+    public static IReadOnlyList<string> FindLosses(
+        GrainClasses classes,
+        StateTable saved,
+        ProtocolOptions? options = null
+    )
+    {
+        var savepoint = saved.Save();
+        var losses = GrainStack.Run(() => Scan(classes, saved, options));
+        saved.RollbackTo(savepoint);
+        return losses;
+    }
+
+    private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
+    {
+        var store = new OrderedStore();
+        var values = new ServiceState(store, GrainMeter.ChargeLoaded);
+        if (!store.Restore(saved))
+            return ["The saved state is not one of replicated grains."];
+        using var culture = CommonCulture.Enter();
+        using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
+        var features = GrainFeatures.ForCalls();
+        var check = new StoredStateCheck(scan, options);
+        var losses = check.Losses;
+        Array.ForEach(features, feature => feature.BeginCheck(check));
+        // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
+        // outside of ASCII come after those.
+        var records = values
+            .RangeBytes("")
+            .TakeWhile(static entry => entry.Key is not [>= '~', ..])
+            .Concat(values.RangeBytes("", from: $"{(char)('~' + 1)}"));
+        foreach (var (key, bytes) in records)
+        {
+            var path = GrainPath.Parse(key)!.Value;
+            if (!losses.ContainsKey(path.Name) && check.FindLoss(path, new(bytes), readsEntries: true) is { } loss)
+                losses.Add(path.Name, $"{path}: {loss}");
+        }
+
+        foreach (var work in new Reminders(values).All.SelectMany(check.WithSuccessors))
+        {
+            if (work.FindLoss(check) is { } loss)
+                losses.TryAdd(
+                    work.Grain,
+                    $"{work.Path} has the {(work is OneWayCall ? "waiting call" : work.Describe())} {work.Name}, but {loss}"
+                );
+        }
+
+        foreach (var feature in features)
+            feature.FindLosses(check);
+
+        return [.. losses.Values];
+    }
+
+    /// <summary>
+    /// Describes the data of a grain's record that the current classes would lose; null if they would lose nothing.
+    /// </summary>
+    public string? FindLoss(GrainPath path, GrainRecord record, bool readsEntries) =>
+        FindLoss(path, grain => FindLoss(grain, path, record, readsEntries));
+
+    /// <summary>Describes why the current classes cannot read or find a collection entry; null if they can.</summary>
+    public string? FindLoss(
+        GrainPath path,
+        string collection,
+        CollectionHeader header,
+        string key,
+        ReadOnlyMemory<byte> bytes
+    ) => FindLoss(path, grain =>
+        {
+            if (
+                Array.Find(grain.Facets, candidate => candidate.IsCollection && candidate.Name == collection)
+                is not { } facet
+            )
+                return null; // the check of the grain's record reports a missing collection, unless it is retired
+            var (value, prefix) = (ReadEntry(facet, bytes), header.PrefixIn(path, collection));
+            var (first, last) = (
+                OrderedKey.Encode(facet.IsQueue ? header.Head : 0),
+                OrderedKey.Encode((facet.IsQueue ? header.Head : 0) + header.Count - 1)
+            );
+            var isFound = facet.KeyOfEntry is { } keyOf
+                ? key == prefix + keyOf(value!)
+                : key[prefix.Length..] is var index
+                    && index.Length == first.Length
+                    && index.All(char.IsAsciiHexDigit)
+                    && string.CompareOrdinal(index, first) >= 0
+                    && string.CompareOrdinal(index, last) <= 0;
+            return isFound
+                ? null
+                : $"its key must be {prefix}{facet.KeyOfEntry?.Invoke(value!) ?? $"{first} to {last}"}.";
+        });
+
+    /// <summary>Describes why the current classes lack a grain's class, or why some code fails with that class.</summary>
+    public string? FindLoss(GrainPath path, Action<GrainClass> read) => FindLoss(path, grain =>
+        {
+            read(grain);
+            return null;
+        });
+
+    /// <summary>Like the other overload, with code that may also return a loss.</summary>
+    public string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
+    {
+        if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
+            return $"there is no grain {path.Name} any more. If its interface was renamed, give that [Alias(\"{path.Name}\")].";
+        try
+        {
+            return grain.Interface.Normalize(path.Key) == path.Key
+                ? find(grain)
+                : $"its key would have another form, {grain.Interface.Normalize(path.Key)}.{(remedy is "" ? "" : " Keep the type of the key.")}";
+        }
+        catch (RewriteTooLargeException tooLarge)
+        {
+            return tooLarge.Message;
+        }
+        // Deserialization runs the application's constructors, which may throw any exception.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return $"{failure.Message.TrimEnd('.')}. {remedy}".TrimEnd();
+        }
+    }
+
+    private IEnumerable<ScheduledWork> WithSuccessors(ScheduledWork first)
+    {
+        for (var work = first; work is not null; work = work.FindSuccessor(State))
+            yield return work;
+    }
+
+    private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
+    {
+        var rewriteBytes = 0;
+        foreach (var (member, bytes) in record.Members)
+        {
+            var (name, facet) = (
+                member.TrimEnd('/'),
+                Array.Find(grain.Facets, candidate => candidate.Member == member)
+            );
+            if (grain.RetiredStates.Contains(name))
+                continue;
+            if (member != GrainRecord.Fields && facet is null)
+                return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
+            if (facet?.IsCollection != true)
+                ReadStored(facet?.Codec ?? grain.Fields, bytes, name, ref rewriteBytes);
+            else if (readsEntries && !FindsAll(facet, path, CollectionHeader.Parse(bytes)))
+                return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
+        }
+
+        return null;
+    }
+
+    private bool FindsAll(GrainFacet facet, GrainPath path, CollectionHeader header)
+    {
+        var (prefix, index) = (header.PrefixIn(path, facet.Name), facet.IsQueue ? header.Head : 0);
+        return transaction
+            .State.RangeBytes(prefix)
+            .All(entry =>
+                ReadEntry(facet, entry.Bytes) is var value
+                && entry.Key == prefix + (facet.KeyOfEntry?.Invoke(value!) ?? OrderedKey.Encode(index++))
+            );
+    }
+
+    private object? ReadEntry(GrainFacet facet, ReadOnlyMemory<byte> bytes)
+    {
+        var rewriteBytes = 0;
+        return ReadStored(facet.Codec, bytes, facet.Name, ref rewriteBytes);
+    }
+
+    /// <summary>Reads a state or a collection entry, and checks that a call could write it back.</summary>
+    /// <remarks>
+    /// A call stores all that it has loaded in the form of the current classes, for example with a new member in each
+    /// element of a list. If those changes alone exceeded the limit of a call, no call could change the grain again.
+    /// </remarks>
+    /// <param name="rewriteBytes">Sums up the changes of the values that a call writes together.</param>
+    private object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, string name, ref int rewriteBytes)
+    {
+        var what = $"its {name.TrimStart('$')}";
+        var value = Reader.ReadStored(codec, bytes, ValueUse.State, what);
+        if (bytes.Length < MinRewrittenBytes)
+            return value;
+        var (encoder, delta) = (new ValueDelta(bytes), new ArrayBufferWriter<byte>());
+        var current = ValueWriter.Encode(codec, value, ValueUse.State, what);
+        encoder.Write(delta, current, ..);
+        if (Rewritten is not null && rewriteBytes + delta.WrittenCount > _maxRewriteBytes)
+        {
+            Rewritten.Add((name, current));
+            return value;
+        }
+
+        rewriteBytes += delta.WrittenCount;
+        return rewriteBytes <= _maxRewriteBytes
+            ? value
+            : throw new RewriteTooLargeException(
+                $"storing {what} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the most. "
+                    + "Keep the stored form until the data has moved into a durable collection, or have MaxBatchBytes raised first."
+            );
+    }
+}
+
+/// <summary>A stored value can be read, but no call could write it back in the form of the current classes.</summary>
+internal sealed class RewriteTooLargeException(string message) : Exception(message);
