@@ -75,9 +75,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             // The item of such a poll would stay first in its queue for ever. Without an outcome, it is postponed.
             if (WorkScheduler.IsPoll(operation))
                 throw;
-            State.RollbackTo(call.Start);
             ordered.OnFailed(failure);
-            tried = _encoder.Encode(ResultOf(call, operation, failure), _store.State.Header, notes: [], changes: []);
+            tried = CompleteFailure(call, ResultOf(call, operation, failure));
         }
 
         return tried with
@@ -171,7 +170,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         if (!signed.Claims.IsRead)
             call.Steps += CallDigest.StepsOf(request);
         if (guard.TryGetOutcome(out var outcome))
-            return Encode(call, outcome);
+            return Encode(call, Done(outcome));
         guard.RequireRunnable();
         try
         {
@@ -199,17 +198,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             when (!ReplicatedState.IsOfThisMachine(failure) && (signed.Claims.IsRead || !ordered.Context.IsStateFull))
         {
             ordered.OnFailed(failure);
-            var tried = Fail(ResultOf(call, request.Encode(), failure).Data.Span);
-            return tried.Outcome.Length <= options.MaxOutcomeBytes ? tried : Fail(reason: []);
-        }
-
-        TriedCall Fail(ReadOnlySpan<byte> reason)
-        {
-            State.RollbackTo(call.Start);
-            var failed = SignedOutcome.Failed(reason, options.MaxResultDataBytes - SignedOutcome.RepetitionBytes);
-            guard.Spend(failed);
-            call.Reset(OperationEffects.None);
-            return Encode(call, failed);
+            var reason = ResultOf(call, request.Encode(), failure).Data.Span;
+            var failed = SignedOutcome.Failed(reason, (options.MaxResultDataBytes - SignedOutcome.RepetitionBytes) / 2);
+            return CompleteFailure(call, Done(failed), () => guard.Spend(failed));
         }
     }
 
@@ -277,7 +268,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         call.WaiveCostSince(cost);
         _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
         _hasReconciled |= !_isReconciled;
-        return !_isReconciled;
+        return call.HasReconciled = !_isReconciled;
     }
 
     /// <summary>
@@ -320,7 +311,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     {
         foreach (var feature in Features)
             feature.AfterCall(call);
-        var tried = Encode(call, result);
+        var tried = Encode(call, Done(result));
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
             && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
@@ -328,22 +319,46 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             foreach (var feature in Features)
                 feature.Abridge(call, tried.Changes, tried.Outcome.Length - options.MaxOutcomeBytes);
-            tried = Encode(call, result);
+            tried = Encode(call, Done(result));
         }
 
         if (tried.Outcome.Length > options.MaxOutcomeBytes)
             throw new OperationRejectedException(
                 $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
                     + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
+                    + (
+                        call.HasReconciled
+                            ? " But first try again, because this call also had to record an upgrade."
+                            : ""
+                    )
             );
         return tried;
     }
 
-    private TriedCall Encode(RunningCall call, ReadOnlyMemory<byte> result)
+    /// <summary>
+    /// Encodes the outcome of a failed call, without its writes. Those of <see cref="Reconcile"/> stay if they fit,
+    /// because otherwise each failing call would repeat that step, and a call that needs their room would never succeed.
+    /// </summary>
+    private TriedCall CompleteFailure(RunningCall call, OperationResult result, Action? spendId = null)
+    {
+        for (var reconciles = call.HasReconciled; ; reconciles = false)
+        {
+            State.RollbackTo(call.Start);
+            call.Reset(OperationEffects.None);
+            if (reconciles)
+                Reconcile(call);
+            spendId?.Invoke();
+            var tried = Encode(call, result);
+            if (!reconciles || tried.Outcome.Length <= options.MaxOutcomeBytes)
+                return tried;
+        }
+    }
+
+    private TriedCall Encode(RunningCall call, OperationResult result)
     {
         _notes.ResetWrittenCount();
         call.Ordered!.Notes.Write(_notes);
-        return _encoder.Encode(Done(result), _store.State.Header, _notes.WrittenSpan, State.ChangesSince(call.Start));
+        return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, State.ChangesSince(call.Start));
     }
 
     private OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>

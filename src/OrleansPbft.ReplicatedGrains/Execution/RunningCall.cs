@@ -44,6 +44,9 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>True for work that an earlier call has queued, and whose sender cannot react to a failure.</summary>
     public bool WasAccepted { get; set; }
 
+    /// <summary>True if the call's writes begin with those that fit the state to new classes.</summary>
+    public bool HasReconciled { get; set; }
+
     /// <summary>
     /// Set if a read waits for new events. The replica then holds the reply back until one of these
     /// <see cref="GrainOperation.Topics"/> gets an event. Null if the reply can be sent at once.

@@ -188,22 +188,22 @@ public sealed class IndexFillTests
     }
 
     [Fact]
-    public async Task A_new_index_begins_again_after_a_failed_call_and_after_a_discarded_trial()
+    public async Task A_failed_call_begins_a_new_index_too_but_a_discarded_trial_does_not()
     {
         var service = Restore<TrimmingAsset>(await StoreAsync<PlainAsset>("ann"), clock: null);
         var runner = service.CreateRunner(service.Options, static (_, _) => { });
         var before = service.State.Save();
         runner.Open(service.State);
 
-        Assert.Empty(Run(new("Asset", "0", "NoSuchMethod", [])).Changes);
-        var first = Run(GrainCall.WhoAmI);
+        var failing = new GrainCall("Asset", "0", "NoSuchMethod", []);
+        var first = Run(failing);
         var outcome = first.Outcome.ToArray();
         Assert.NotEmpty(first.Changes);
         Assert.Empty(Run(GrainCall.WhoAmI).Changes);
         service.State.RollbackTo(before);
         runner.Open(service.State);
 
-        Assert.Equal(outcome, Run(GrainCall.WhoAmI).Outcome.ToArray());
+        Assert.Equal(outcome, Run(failing).Outcome.ToArray());
 
         TriedCall Run(GrainCall call) => runner.Run(call.Encode(), Later, monitor: null);
     }
