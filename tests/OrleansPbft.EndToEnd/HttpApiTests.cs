@@ -371,7 +371,6 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/live",
                 "/v1/members",
                 "/v1/members/voting-key",
-                "/v1/quarantines",
                 "/v1/receipts/{index}",
                 "/v1/receipts/{sequence}/{operation}",
                 "/v1/replicas/{id}",

@@ -2,7 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The register of the features and of all kinds of rows. The runtime reaches the features only through it.</summary>
+/// <summary>The register of the features and of all kinds of rows. Runner, applier and import find the features here.</summary>
 internal static class GrainFeatures
 {
     public static RowKind[] Rows { get; } =

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using Microsoft.OpenApi;
+using OrleansPbft.Admin;
 using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
@@ -7,7 +8,7 @@ using static OrleansPbft.Server.ApiSchemas;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Adds the grains, the outbox and the relay to the <see cref="HttpApi"/>.</summary>
+/// <summary>Adds the grains, their quarantines, the outbox and the relay to the <see cref="HttpApi"/>.</summary>
 internal static class GrainsHttpApi
 {
     private const string RelayPath = "/v1/relay";
@@ -47,6 +48,11 @@ internal static class GrainsHttpApi
         api.MapGrainsApi();
         api.MapGrainHistoryApi();
         api.MapOutboxApi();
+        api.MapDelete(QuarantineDocument.Path, EndQuarantine)
+            .WithTags("Cluster")
+            .Produces(StatusCodes.Status204NoContent)
+            .ProducesProblem(StatusCodes.Status404NotFound)
+            .WithSummary("Ends this silo's quarantines of a method, such as Account.Deposit. The status lists them.");
         RelayApi
             .Map(api, RelayPath, () => new CallRelay(clients.Application.Client, clients.ApplicationKey.ClientId))
             .AllowApplication()
@@ -54,6 +60,15 @@ internal static class GrainsHttpApi
             .AddEndpointFilter(GrainsApi.RequireGrainsAsync)
             .AddEndpointFilter(LedgerApi.RequireLedgerAsync);
     }
+
+    private static IResult EndQuarantine(string method, SiloServices silo) =>
+        silo.Quarantine.End(method)
+            ? TypedResults.NoContent()
+            : ProblemMapper.Answer(
+                StatusCodes.Status404NotFound,
+                "not-found",
+                "This silo has no such method in quarantine. Give the class and the method as 'pbft status' shows them, such as Account.Deposit."
+            );
 
     private static void ExplainMediaType(ProblemDetailsContext context)
     {

@@ -46,11 +46,6 @@ internal static class ClusterApi
             .WithSummary(
                 "The message log of one replica: the view, digest, phase and votes of each slot above its stable checkpoint."
             );
-        group
-            .MapDelete(QuarantineDocument.Path, EndQuarantine)
-            .Produces(StatusCodes.Status204NoContent)
-            .ProducesProblem(StatusCodes.Status404NotFound)
-            .WithSummary("Ends this silo's quarantines of a method, such as Account.Deposit. The status lists them.");
     }
 
     /// <summary>Gets the status of all replicas, with the details that only this silo's operator may see.</summary>
@@ -74,15 +69,6 @@ internal static class ClusterApi
                 Health = health with { CallProblems = own.Monitor.CallProblems },
             }
             : replica;
-
-    private static IResult EndQuarantine(string method, SiloServices silo) =>
-        silo.Quarantine.End(method)
-            ? TypedResults.NoContent()
-            : ProblemMapper.Answer(
-                StatusCodes.Status404NotFound,
-                "not-found",
-                "This silo has no such method in quarantine. Give the class and the method as 'pbft status' shows them, such as Account.Deposit."
-            );
 
     private static ContentHttpResult DescribeCluster(SiloServices silo) =>
         TypedResults.Text(silo.Cluster.Info.ToJson(), "application/json");

@@ -120,12 +120,8 @@ internal sealed class ProblemMapper : IExceptionHandler
         {
             StatusCodes.Status404NotFound => (
                 "not-found",
-                $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
-                    + (
-                        IGrainsModule.Deployed is null
-                            ? " This silo has no replicated grains, and so none of their paths."
-                            : ""
-                    )
+                (IGrainsModule.Deployed is null ? "This silo has no replicated grains, and none of their paths. " : "")
+                    + $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
             ),
             StatusCodes.Status405MethodNotAllowed => (
                 "malformed",
