@@ -69,3 +69,10 @@ internal sealed class TaggedCounter
         return [];
     }
 }
+
+internal static class MeterExtensions
+{
+    /// <summary>Publishes a <see cref="TaggedCounter"/> whose sum only rises.</summary>
+    public static TaggedCounter Counter(this Meter meter, string name, string unit, string description) =>
+        new(meter, name, unit, description);
+}

@@ -23,48 +23,38 @@ internal static class ClientMetrics
     ];
 
     private static readonly Meter Meter = new(PbftTelemetry.Name);
-    private static readonly Histogram<double> Durations = Meter.CreateHistogram(
+    private static readonly Histogram<double> Durations = Meter.Durations(
         "pbft.client.request.duration",
-        "s",
-        "From the submission of a request to its accepted answer.",
-        tags: null,
-        advice: MetricBuckets.Seconds
+        "From the submission of a request to its accepted answer."
     );
 
-    private static readonly TaggedCounter Failures = new TaggedCounter(
-        Meter,
-        "pbft.client.requests.failed",
-        "{request}",
-        "Requests that ended without an accepted answer."
-    ).Declare(PbftTelemetry.Reason, FailureNames);
+    private static readonly TaggedCounter Failures = Meter
+        .Counter("pbft.client.requests.failed", "{request}", "Requests that ended without an accepted answer.")
+        .Declare(PbftTelemetry.Reason, FailureNames);
 
-    private static readonly TaggedCounter Rejected = new TaggedCounter(
-        Meter,
-        "pbft.client.envelopes.rejected",
-        "{envelope}",
-        "Replies that did not prove their sender."
-    ).Declare(PbftTelemetry.Reason, RejectNames);
+    private static readonly TaggedCounter Rejected = Meter
+        .Counter("pbft.client.envelopes.rejected", "{envelope}", "Replies that did not prove their sender.")
+        .Declare(PbftTelemetry.Reason, RejectNames);
 
-    private static readonly TaggedCounter Reads = new TaggedCounter(
-        Meter,
-        "pbft.client.reads",
-        "{read}",
-        "Reads that were accepted, asked again, or ordered instead, by outcome."
-    ).Declare(PbftTelemetry.Outcome, ReadNames);
+    private static readonly TaggedCounter Reads = Meter
+        .Counter(
+            "pbft.client.reads",
+            "{read}",
+            "Reads that were accepted, asked again, or ordered instead, by outcome."
+        )
+        .Declare(PbftTelemetry.Outcome, ReadNames);
 
-    private static readonly TaggedCounter Retransmissions = new TaggedCounter(
-        Meter,
-        "pbft.client.retransmissions",
-        "{request}",
-        "Requests sent again because no answer had come."
-    ).Declare();
+    private static readonly TaggedCounter Retransmissions = Meter
+        .Counter("pbft.client.retransmissions", "{request}", "Requests sent again because no answer had come.")
+        .Declare();
 
-    private static readonly TaggedCounter ReceiverFailures = new TaggedCounter(
-        Meter,
-        "pbft.client.receiver.failures",
-        "{failure}",
-        "Exceptions while a client handled a message: a defect of the client or its observer."
-    ).Declare();
+    private static readonly TaggedCounter ReceiverFailures = Meter
+        .Counter(
+            "pbft.client.receiver.failures",
+            "{failure}",
+            "Exceptions while a client handled a message: a defect of the client or its observer."
+        )
+        .Declare();
 
     /// <summary>Publishes the metrics, so that their series exist before a client's first event.</summary>
     public static void Publish() => RuntimeHelpers.RunClassConstructor(typeof(ClientMetrics).TypeHandle);

@@ -37,4 +37,8 @@ internal static class MetricBuckets
     {
         HistogramBucketBoundaries = [0, 1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024],
     };
+
+    /// <summary>Publishes a histogram of durations, with the buckets <see cref="Seconds"/>.</summary>
+    public static Histogram<double> Durations(this Meter meter, string name, string description) =>
+        meter.CreateHistogram(name, "s", description, tags: null, advice: Seconds);
 }

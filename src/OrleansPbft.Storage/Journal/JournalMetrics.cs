@@ -36,15 +36,13 @@ internal readonly struct JournalMetrics(ReplicaId replica)
         }
     );
 
-    private static readonly TaggedCounter Written = new(
-        Meter,
+    private static readonly TaggedCounter Written = Meter.Counter(
         "pbft.journal.written",
         "By",
         "Bytes of records that were made durable."
     );
 
-    private static readonly TaggedCounter NotDeleted = new(
-        Meter,
+    private static readonly TaggedCounter NotDeleted = Meter.Counter(
         "pbft.journal.delete.failures",
         "{file}",
         "Files that are not needed any more and could not be deleted: they take room."
@@ -56,10 +54,11 @@ internal readonly struct JournalMetrics(ReplicaId replica)
     public static long Begin() => Durations.Enabled ? Stopwatch.GetTimestamp() : 0;
 
     /// <summary>Begins the replica's counters at 0.</summary>
-    public void Declare()
+    public JournalMetrics Declare()
     {
         Written.Declare(_replica);
         NotDeleted.Declare(_replica);
+        return this;
     }
 
     /// <summary>Counts a flush, and the bytes that it made durable.</summary>

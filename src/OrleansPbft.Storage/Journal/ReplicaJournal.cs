@@ -9,15 +9,19 @@ namespace OrleansPbft.Storage;
 /// the disk once, on the calling thread. The state's rows are in a separate database. In the background, the journal
 /// saves snapshots, so that older records can be deleted.
 /// </remarks>
-internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
+internal sealed class ReplicaJournal(
+    IJournalStorage storage,
+    LogWriter log,
+    BufferedStateStorage rows,
+    SnapshotManager snapshots,
+    ClusterId cluster,
+    ReplicaId replica,
+    JournalOptions options
+) : IReplicaJournal, IDisposable
 {
-    private readonly IJournalStorage _storage;
-    private readonly JournalOptions _options;
-    private readonly JournalMetrics _metrics;
-    private readonly RecordCodec _codec;
-    private readonly LogWriter _log; // guarded by _writing
-    private readonly BufferedStateStorage _rows;
-    private readonly SnapshotManager _snapshots;
+    private readonly JournalMetrics _metrics = new JournalMetrics(replica).Declare();
+    private readonly RecordCodec _codec = new(cluster);
+    private readonly LogWriter _log = log; // guarded by _writing
     private readonly Lock _writing = new(); // serializes disk writes; always taken before _gate
     private readonly Lock _gate = new();
     private RecordBuffer _appending = new(); // guarded by _gate
@@ -28,28 +32,8 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     private long _recordsAppended;
     private long _bytesAppended;
 
-    internal ReplicaJournal(
-        IJournalStorage storage,
-        LogWriter log,
-        BufferedStateStorage rows,
-        SnapshotManager snapshots,
-        ClusterId cluster,
-        ReplicaId replica,
-        JournalOptions options
-    )
-    {
-        _storage = storage;
-        _options = options;
-        _metrics = new(replica);
-        _metrics.Declare();
-        _codec = new(cluster);
-        _log = log;
-        _rows = rows;
-        _snapshots = snapshots;
-    }
-
     /// <summary>The journal's path, for error messages.</summary>
-    public string Directory => _storage.Name;
+    public string Directory => storage.Name;
 
     /// <summary>
     /// Identifies this instance. The token starts at 1, and increases each time the journal is opened.
@@ -57,7 +41,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     public long FencingToken => _log.FencingToken;
 
     /// <summary>Where the replica keeps its state.</summary>
-    public IStateStorage Rows => _rows;
+    public IStateStorage Rows => rows;
 
     public JournalState State
     {
@@ -73,26 +57,26 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         get
         {
             lock (_gate)
-                return new(_recordsAppended, _bytesAppended, _log.Flushes, _snapshots.Written);
+                return new(_recordsAppended, _bytesAppended, _log.Flushes, snapshots.Written);
         }
     }
 
     public Action<SequenceNumber> OnStateSaved { get; set; } = static _ => { };
 
-    public bool HasUnwrittenRows => !_rows.IsEmpty;
+    public bool HasUnwrittenRows => !rows.IsEmpty;
 
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
             throw new ArgumentException("The record records nothing.", nameof(record));
         Invariant.Require(
-            record.Subject is not StateSnapshot state || state.Storage == _rows,
+            record.Subject is not StateSnapshot state || state.Storage == rows,
             "a journal saves the state of its own storage"
         );
         var message = _codec.MessageOf(record, out var bodyBytes);
         // A new view re-proposes the batches since the stable checkpoint, as proposals without their own signatures. If
         // the journal already has the batch, a reference avoids writing the batch again in every view.
-        var isReference = message is PrePrepare { Envelope.IsEmpty: true } && _snapshots.HasBatch(record);
+        var isReference = message is PrePrepare { Envelope.IsEmpty: true } && snapshots.HasBatch(record);
         if (isReference)
             bodyBytes = RecordCodec.ReferenceBytes;
         lock (_gate)
@@ -113,7 +97,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
 
-        _snapshots.OnAppended(record, _log.UsedBytes);
+        snapshots.OnAppended(record, _log.UsedBytes);
     }
 
     public void Flush()
@@ -148,7 +132,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
                 if (
                     _appending.Count == 0
                     && _state == JournalState.Healthy
-                    && (!writesRows || (_rows.IsEmpty && !_hasFetchedState))
+                    && (!writesRows || (rows.IsEmpty && !_hasFetchedState))
                 )
                     return null;
             }
@@ -235,10 +219,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
     private void WriteRows()
     {
-        if (_options.Inline)
-            _rows.WriteOut();
+        if (options.Inline)
+            rows.WriteOut();
         else
-            _rows.BeginWriteOut();
+            rows.BeginWriteOut();
         lock (_gate)
         {
             if (!_hasFetchedState)
@@ -248,7 +232,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         // The rows that a state transfer has fetched are flushed here, because a snapshot might not flush them. If the
         // transfer only replaced damaged rows, the snapshot of the same checkpoint may already be saved, or may have
         // started before these rows were written.
-        _rows.Flush();
+        rows.Flush();
         lock (_gate)
             _hasFetchedState = false;
     }
@@ -263,13 +247,13 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     {
         if (_flushing.NeedsDivergedCopy)
         {
-            _log.WriteDivergedCopy(_rows);
+            _log.WriteDivergedCopy(rows);
             _flushing.NeedsDivergedCopy = false;
         }
 
         if (_flushing.SplitAt is { } checkpoint)
         {
-            _storage.WriteText(
+            storage.WriteText(
                 FileNames.StatesDiffer,
                 $"No quorum could agree on the state at sequence number {checkpoint}. Run 'pbft doctor' before you delete this file.\n"
             );
@@ -281,7 +265,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
         if (_log.WrittenBytes > before)
             _metrics.OnFlushed(began, _log.WrittenBytes - before);
         if (snapshot is { } named)
-            _snapshots.OnRecordDurable(named);
+            snapshots.OnRecordDurable(named);
     }
 
     /// <summary>
@@ -300,10 +284,10 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
 
         if (isIdle)
             _log.Mark();
-        if (_snapshots.TakeDurable() is { } named)
+        if (snapshots.TakeDurable() is { } named)
             _log.DeleteCovered(named);
-        _snapshots.OnFlushed();
-        if (_options.Inline && _snapshots.WriteInline())
+        snapshots.OnFlushed();
+        if (options.Inline && snapshots.WriteInline())
         {
             WriteAll();
             AfterFlush();
@@ -313,7 +297,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
     private void End(JournalState state, Exception? cause)
     {
         // Wait for the background writes, so that they cannot overlap with the next instance of the journal.
-        Task.WhenAll(_snapshots.StopAsync(), _rows.Writing).GetAwaiter().GetResult();
+        Task.WhenAll(snapshots.StopAsync(), rows.Writing).GetAwaiter().GetResult();
         lock (_writing) // waits for a flush under way
         {
             if (State is JournalState.Fenced or JournalState.Closed)
@@ -321,7 +305,7 @@ internal sealed class ReplicaJournal : IReplicaJournal, IDisposable
             var isDurable = state == JournalState.Closed && TryFlush() is null;
             lock (_gate)
                 (_state, _cause) = (state, cause);
-            _rows.Discard();
+            rows.Discard();
             if (isDurable)
                 MarkAndClose();
             else

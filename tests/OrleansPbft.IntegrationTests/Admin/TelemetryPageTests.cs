@@ -202,8 +202,8 @@ public sealed partial class TelemetryPageTests
         using var replicas = new ReplicaMetrics();
         replicas.Observe(static () => []);
         replicas.ObserveHealth(static () => []);
-        new ReplicaLinkMetrics(factory).Observe(static () => []);
-        _ = new ClientPortMetrics(factory);
+        new ReplicaLinkMetrics(factory.Create(PbftTelemetry.Name)).Observe(static () => []);
+        _ = new ClientPortMetrics(factory.Create(PbftTelemetry.Name));
         _ = MethodMetrics.CreateProfiler(factory, TimeProvider.System);
         ClientMetrics.Publish();
         _ = CryptographyMetrics.Begin();

@@ -35,7 +35,7 @@ internal sealed record ReplicaGauges(
 /// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs
 /// nothing.
 /// </summary>
-internal sealed class ReplicaMetrics : IDisposable
+internal sealed class ReplicaMetrics(Meter meter) : IDisposable
 {
     private const string Problem = "pbft.problem";
     private const string Evidence = "pbft.evidence";
@@ -46,79 +46,85 @@ internal sealed class ReplicaMetrics : IDisposable
     private static readonly KeyValuePair<string, object?>[] ReplicaTags = TagsOf(PbftTelemetry.Replica);
     private static readonly KeyValuePair<string, object?>[] PeerTags = TagsOf(PbftTelemetry.Peer);
 
-    private readonly Histogram<double> _phases;
-    private readonly Histogram<long> _batchSizes;
-    private readonly TaggedCounter _rejected;
-    private readonly TaggedCounter _ignored;
-    private readonly TaggedCounter _busy;
-    private readonly TaggedCounter _deferred;
-    private readonly TaggedCounter _callProblems;
-    private readonly TaggedCounter _accusations;
-    private readonly TaggedCounter _resent;
-    private readonly TaggedCounter _suspicions;
-    private readonly TaggedCounter _viewChanges;
-    private readonly Histogram<double> _viewChangeDurations;
-    private readonly Histogram<double> _checkpoints;
-    private readonly Histogram<double> _transfers;
-    private readonly TaggedCounter _transferred;
+    private readonly Histogram<double> _phases = meter.Durations(
+        "pbft.phase.duration",
+        "How long a slot was in a phase, by phase: endorse, pre-prepare, prepare, commit, execute."
+    );
+    private readonly Histogram<long> _batchSizes = meter.CreateHistogram(
+        "pbft.batch.size",
+        "{request}",
+        "Requests in an executed batch.",
+        tags: null,
+        advice: MetricBuckets.Counts
+    );
+    private readonly TaggedCounter _rejected = meter.Counter(
+        "pbft.envelopes.rejected",
+        "{envelope}",
+        "Envelopes dropped before the protocol saw them, by reason."
+    );
+    private readonly TaggedCounter _ignored = meter.Counter(
+        "pbft.inputs.ignored",
+        "{input}",
+        "Authentic inputs without effect, by reason."
+    );
+    private readonly TaggedCounter _busy = meter.Counter(
+        "pbft.requests.refused",
+        "{request}",
+        "Requests and reads answered Busy."
+    );
+    private readonly TaggedCounter _deferred = meter.Counter(
+        "pbft.requests.deferred",
+        "{request}",
+        "Times that a request had to wait for a later batch, because its client had caused enough work."
+    );
+    private readonly TaggedCounter _callProblems = meter.Counter(
+        "pbft.call.problems",
+        "{request}",
+        "Grain calls that the replicas did not all compute alike, by problem: not-agreed, not-finished, outvoted, abandoned."
+    );
+    private readonly TaggedCounter _accusations = meter.Counter(
+        "pbft.accusations",
+        "{accusation}",
+        "Evidence of what no correct replica sends, by kind."
+    );
+    private readonly TaggedCounter _resent = meter.Counter(
+        "pbft.messages.resent",
+        "{message}",
+        "Messages sent again to a peer that lacked them, by peer."
+    );
+    private readonly TaggedCounter _suspicions = meter.Counter(
+        "pbft.suspicions",
+        "{suspicion}",
+        "Times that a replica suspected its view, by cause."
+    );
+    private readonly TaggedCounter _viewChanges = meter.Counter(
+        "pbft.view_changes",
+        "{change}",
+        "Times that a replica left a view, by cause."
+    );
+    private readonly Histogram<double> _viewChangeDurations = meter.Durations(
+        "pbft.view_change.duration",
+        "From leaving a view to the beginning of the next."
+    );
+    private readonly Histogram<double> _checkpoints = meter.Durations(
+        "pbft.checkpoint.duration",
+        "From taking a checkpoint to its being stable."
+    );
+    private readonly Histogram<double> _transfers = meter.Durations(
+        "pbft.state_transfer.duration",
+        "How long state transfers took."
+    );
+    private readonly TaggedCounter _transferred = meter.Counter(
+        "pbft.state_transfer.received",
+        "By",
+        "Bytes of chunks that completed state transfers took."
+    );
 
     public ReplicaMetrics()
-    {
-        _phases = Seconds(
-            "pbft.phase.duration",
-            "How long a slot was in a phase, by phase: endorse, pre-prepare, prepare, commit, execute."
-        );
-        _batchSizes = Meter.CreateHistogram(
-            "pbft.batch.size",
-            "{request}",
-            "Requests in an executed batch.",
-            tags: null,
-            advice: MetricBuckets.Counts
-        );
-        _rejected = Counter(
-            "pbft.envelopes.rejected",
-            "{envelope}",
-            "Envelopes dropped before the protocol saw them, by reason."
-        );
-        _ignored = Counter("pbft.inputs.ignored", "{input}", "Authentic inputs without effect, by reason.");
-        _busy = Counter("pbft.requests.refused", "{request}", "Requests and reads answered Busy.");
-        _deferred = Counter(
-            "pbft.requests.deferred",
-            "{request}",
-            "Times that a request had to wait for a later batch, because its client had caused enough work."
-        );
-        _callProblems = Counter(
-            "pbft.call.problems",
-            "{request}",
-            "Grain calls that the replicas did not all compute alike, by problem: not-agreed, not-finished, outvoted, abandoned."
-        );
-        _accusations = Counter(
-            "pbft.accusations",
-            "{accusation}",
-            "Evidence of what no correct replica sends, by kind."
-        );
-        _resent = Counter(
-            "pbft.messages.resent",
-            "{message}",
-            "Messages sent again to a peer that lacked them, by peer."
-        );
-        _suspicions = Counter("pbft.suspicions", "{suspicion}", "Times that a replica suspected its view, by cause.");
-        _viewChanges = Counter("pbft.view_changes", "{change}", "Times that a replica left a view, by cause.");
-        _viewChangeDurations = Seconds(
-            "pbft.view_change.duration",
-            "From leaving a view to the beginning of the next."
-        );
-        _checkpoints = Seconds("pbft.checkpoint.duration", "From taking a checkpoint to its being stable.");
-        _transfers = Seconds("pbft.state_transfer.duration", "How long state transfers took.");
-        _transferred = Counter(
-            "pbft.state_transfer.received",
-            "By",
-            "Bytes of chunks that completed state transfers took."
-        );
-    }
+        : this(new(PbftTelemetry.Name)) { }
 
     /// <summary>The meter that publishes the metrics.</summary>
-    public Meter Meter { get; } = new(PbftTelemetry.Name);
+    public Meter Meter => meter;
 
     /// <summary>
     /// True if a metrics listener collects the durations of the PBFT phases, such as prepare and commit.
@@ -402,9 +408,4 @@ internal sealed class ReplicaMetrics : IDisposable
 
     private static Measurement<long> QueueOf(int replica, string queue, long depth) =>
         new(depth, ReplicaTags[replica], new("pbft.queue", queue));
-
-    private Histogram<double> Seconds(string name, string description) =>
-        Meter.CreateHistogram(name, "s", description, tags: null, advice: MetricBuckets.Seconds);
-
-    private TaggedCounter Counter(string name, string unit, string description) => new(Meter, name, unit, description);
 }

@@ -15,47 +15,35 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <remarks>
 /// A client that misbehaves is disconnected and costs the others nothing: <see cref="ClientPortOptions"/> limits
-/// everything it can occupy. Whatever is refused is counted by reason.
+/// everything it can occupy. Whatever is refused is counted by reason. All connections are closed when the host stops.
 /// </remarks>
-internal sealed class ClientPort : IHostedLifecycleService
+internal sealed class ClientPort(
+    IClientGateway gateways,
+    IOptions<ClientPortOptions> options,
+    IMeterFactory meters,
+    TimeProvider time,
+    ILogger<ClientPort> log
+) : IHostedLifecycleService
 {
-    private readonly IClientGateway _gateway;
-    private readonly ClientPortOptions _options;
-
     private const int MaxOffenders = 4096;
 
-    private readonly ClientPortMetrics _metrics;
-    private readonly TokenBucket _rejects;
-    private readonly TokenBuckets<object> _offenders; // by client key or IP address
+    private readonly ClientPortOptions _options = options.Value;
+    private readonly ClientPortMetrics _metrics = new(meters.Create(PbftTelemetry.Name));
+    private readonly TokenBucket _rejects = new(
+        options.Value.MaxRejectsPerSecond,
+        options.Value.MaxRejectsPerSecond,
+        time.TimestampFrequency
+    );
+
+    // By client key or IP address.
+    private readonly TokenBuckets<object> _offenders = new(options.Value.MaxOffencesPerSecond, MaxOffenders, time);
 
     // If TLS has proven that a connection belongs to an allowed client, the connection may be read on the replica's own
     // thread, which saves a thread switch. Together, such connections may use a quarter of that thread's time. Beyond
     // that, the thread pool verifies their requests.
     private readonly TokenBucket _threadShare = PolledStream.CreateShare(0.25);
-    private readonly TimeProvider _time;
-    private readonly ILogger<ClientPort> _log;
     private readonly ConcurrentDictionary<ClientPortConnection, bool> _connections = new();
     private volatile bool _isStopping;
-
-    /// <summary>Makes a port. It closes all connections when the host stops.</summary>
-    public ClientPort(
-        IClientGateway gateway,
-        IOptions<ClientPortOptions> options,
-        IMeterFactory meters,
-        TimeProvider time,
-        ILogger<ClientPort> log
-    )
-    {
-        ArgumentNullException.ThrowIfNull(gateway);
-        ArgumentNullException.ThrowIfNull(options);
-        _gateway = gateway;
-        _options = options.Value;
-        _metrics = new(meters);
-        _time = time;
-        _log = log;
-        _rejects = new(_options.MaxRejectsPerSecond, _options.MaxRejectsPerSecond, time.TimestampFrequency);
-        _offenders = new(_options.MaxOffencesPerSecond, MaxOffenders, time);
-    }
 
     /// <summary>How many connections are open.</summary>
     public int Connections => _connections.Count;
@@ -66,12 +54,11 @@ internal sealed class ClientPort : IHostedLifecycleService
     /// <summary>Serves one connection until it ends.</summary>
     public async Task HandleAsync(HttpContext context)
     {
-        ArgumentNullException.ThrowIfNull(context);
-        var gateway = _gateway.Current;
+        var gateway = gateways.Current;
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         using (gateway.Ended.Register(ended.SetResult))
-            await EpochParameter.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, _time);
-        gateway = _gateway.Current;
+            await EpochParameter.WaitIfNextAsync(context, gateway.Membership.Epoch, ended.Task, time);
+        gateway = gateways.Current;
         if (FindObstacle(context, gateway) is { } obstacle)
         {
             await RefuseAsync(context, obstacle);
@@ -81,7 +68,7 @@ internal sealed class ClientPort : IHostedLifecycleService
         var caller = Caller.Of(context);
         if (_offenders.WaitOf(caller.Connection.Owner) is var wait && wait > TimeSpan.Zero)
         {
-            var waiting = Task.Delay(wait, _time, context.RequestAborted);
+            var waiting = Task.Delay(wait, time, context.RequestAborted);
             _metrics.OnDelayed(); // after the delay has begun: tests rely on that
             await waiting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (context.RequestAborted.IsCancellationRequested)
@@ -133,10 +120,10 @@ internal sealed class ClientPort : IHostedLifecycleService
             _rejects,
             Turns,
             _metrics,
-            _time
+            time
         );
         _connections.TryAdd(connection, true);
-        _log.ConnectionOpened(name, Connections);
+        log.ConnectionOpened(name, Connections);
         // The port may have stopped before this connection was in the list.
         if (_isStopping)
             connection.BeginClose(CloseCause.Shutdown);
@@ -154,7 +141,7 @@ internal sealed class ClientPort : IHostedLifecycleService
             if (cause.IsOffence() || caller.Connection.Place is { HeldTooMuch: true })
                 _offenders.Take(caller.Connection.Owner);
             _metrics.OnClosed(cause);
-            _log.ConnectionClosed(name, cause);
+            log.ConnectionClosed(name, cause);
         }
     }
 
@@ -221,7 +208,7 @@ internal sealed class ClientPort : IHostedLifecycleService
     private Task RefuseAsync(HttpContext context, Obstacle obstacle)
     {
         _metrics.OnRefused(obstacle.Reason);
-        _log.ConnectionRefused(obstacle.Reason);
+        log.ConnectionRefused(obstacle.Reason);
         return TypedResults.Problem(obstacle.Detail, statusCode: obstacle.Status).ExecuteAsync(context);
     }
 

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Options;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -34,7 +35,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     )
     {
         _options = options.Value;
-        _metrics = new(meters);
+        _metrics = new(meters.Create(PbftTelemetry.Name));
         _time = time;
         _log = log;
         _port = new(_metrics, time, log);
@@ -160,7 +161,6 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// </summary>
     public async Task HandleAsync(HttpContext context)
     {
-        ArgumentNullException.ThrowIfNull(context);
         if (_current is { } ending)
             await EpochParameter.WaitIfNextAsync(context, ending.Self.Membership.Epoch, ending.Replaced.Task, _time);
         await _port.HandleAsync(context, _current);
