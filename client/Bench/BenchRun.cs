@@ -6,27 +6,17 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Bench;
 
 /// <summary>Runs a benchmark, from the first connection to the report.</summary>
-internal sealed class BenchRun : IAsyncDisposable
+internal sealed class BenchRun(ClusterTarget target, BenchOptions options, ConsoleIo io) : IAsyncDisposable
 {
     /// <summary>How long the replicas may take to execute all requests after the last one was sent.</summary>
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan SettleInterval = TimeSpan.FromMilliseconds(50);
 
-    private readonly ClusterTarget _target;
-    private readonly BenchOptions _options;
-    private readonly ConsoleIo _io;
     private readonly TimeProvider _time = TimeProvider.System;
     private readonly List<EpochFollower> _connections = [];
     private readonly List<PbftClient> _clients = [];
     private readonly List<KeyPair> _keys = [];
-
-    public BenchRun(ClusterTarget target, BenchOptions options, ConsoleIo io)
-    {
-        _target = target;
-        _options = options;
-        _io = io;
-    }
 
     /// <summary>The clients, each addressed to the key-value store, which need not be the first service.</summary>
     public IReadOnlyList<IPbftClient> Clients =>
@@ -61,18 +51,18 @@ internal sealed class BenchRun : IAsyncDisposable
         CancellationToken cancellationToken
     )
     {
-        Require(_options.Problems());
-        var cluster = await _target.DescribeAsync(cancellationToken);
-        Require(_options.Problems(cluster));
+        Require(options.Problems());
+        var cluster = await target.DescribeAsync(cancellationToken);
+        Require(options.Problems(cluster));
         Connect(cluster, clientOptions);
 
         var callers = Clients
-            .SelectMany(client => Enumerable.Repeat(client, _options.Concurrency))
-            .Select((client, index) => new BenchClient(client, new(_options, index), _time));
-        var loops = new ClosedLoops([.. callers], _io);
+            .SelectMany(client => Enumerable.Repeat(client, options.Concurrency))
+            .Select((client, index) => new BenchClient(client, new(options, index), _time));
+        var loops = new ClosedLoops([.. callers], io);
         await loops.OpenAsync(cancellationToken);
-        var gate = BenchGate.For(_options.Warmup, _time);
-        return (loops, await loops.RunAsync(new("warming up", _options.Warmup, null), gate, cancellationToken));
+        var gate = BenchGate.For(options.Warmup, _time);
+        return (loops, await loops.RunAsync(new("warming up", options.Warmup, null), gate, cancellationToken));
     }
 
     public async ValueTask DisposeAsync()
@@ -101,13 +91,13 @@ internal sealed class BenchRun : IAsyncDisposable
         // clients, new keys would be refused, so there is a single connection.
         var connections = cluster.Services.Contains(Core.IClientList.ServiceName)
             ? 1
-            : Math.Min(_options.Connections, _options.Clients);
-        _keys.Add(_target.CreateKeys());
+            : Math.Min(options.Connections, options.Clients);
+        _keys.Add(target.CreateKeys());
         for (var i = 0; i < connections; i++)
-            _connections.Add(_target.Connect(cluster, i == 0 ? _keys[0] : NewKey(), verifier));
-        for (var i = 0; i < _options.Clients; i++)
+            _connections.Add(target.Connect(cluster, i == 0 ? _keys[0] : NewKey(), verifier));
+        for (var i = 0; i < options.Clients; i++)
         {
-            var keys = _target.Folder is not null || i < connections ? _keys[i % connections] : NewKey();
+            var keys = target.Folder is not null || i < connections ? _keys[i % connections] : NewKey();
             _clients.Add(_connections[i % connections].CreateClient(keys, clientOptions));
         }
 
@@ -137,16 +127,16 @@ internal sealed class BenchRun : IAsyncDisposable
         var (status, problem) = await SettleAsync();
         return new()
         {
-            Clients = _options.Clients,
-            Concurrency = _options.Concurrency,
-            Bundle = _options.Bundle,
-            Payload = _options.Payload,
-            ReadPercent = _options.Reads,
+            Clients = options.Clients,
+            Concurrency = options.Concurrency,
+            Bundle = options.Bundle,
+            Payload = options.Payload,
+            ReadPercent = options.Reads,
             Connections = _connections.Count,
             Seconds = elapsed.TotalSeconds,
             Reads = tally.Reads,
             Writes = tally.Writes,
-            Ordered = _options.Ordered,
+            Ordered = options.Ordered,
             ReadRequests = new(tally.QuorumReads, tally.OrderedReads),
             Requests = tally.Requests,
             LatencyMs = BenchLatency.Of(tally.Latency),
@@ -173,7 +163,7 @@ internal sealed class BenchRun : IAsyncDisposable
             StatusDocument status;
             try
             {
-                status = await _target.FetchStatusAsync(CancellationToken.None);
+                status = await target.FetchStatusAsync(CancellationToken.None);
             }
             catch (PbftException failure)
             {

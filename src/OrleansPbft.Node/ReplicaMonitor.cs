@@ -1,6 +1,5 @@
 using System.Collections.Immutable;
 using System.Diagnostics;
-using Microsoft.Extensions.Logging;
 using OrleansPbft.Admin;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -12,25 +11,26 @@ namespace OrleansPbft.Node;
 /// HEALTH messages, and makes a primary with a slow disk ask for a view change.
 /// </summary>
 /// <remarks>Any thread may use the public members. The properties never wait for the loop, so probes can read them.</remarks>
-internal sealed class ReplicaMonitor : ILoopObserver
+/// <param name="context">The context that <paramref name="loop"/> was made with.</param>
+internal sealed class ReplicaMonitor(
+    Replica machine,
+    ReplicaLoop loop,
+    LoopContext context,
+    IReplicatedService[] services,
+    ReplicaResources resources
+) : ILoopObserver
 {
     private const int MaxEvidence = 16; // how many recent proofs of a peer's misbehaviour the status lists
 
     private static readonly string[] IgnoreNames = Enum.GetNames<IgnoreReason>();
 
-    private readonly Replica _machine;
-    private readonly LoopContext _context;
-    private readonly ProtocolOptions _options;
-    private readonly ReplicaLoop _loop;
-    private readonly IBacklogSource? _backlog;
-    private readonly LedgerService? _ledger;
-    private readonly ReplicaResources _resources;
-    private readonly ILogger _log;
+    private readonly IBacklogSource? _backlog = services.OfType<IBacklogSource>().FirstOrDefault();
+    private readonly LedgerService? _ledger = services.OfType<LedgerService>().SingleOrDefault();
     private readonly RejectCounter _rejects = new();
     private readonly RecentCallProblems _callProblems = new();
-    private readonly HealthTracker _health;
-    private readonly PeerProgress _peers;
-    private readonly LongestIteration _longestIteration;
+    private readonly HealthTracker _health = new(context.Replica, context.Options, context.Clock);
+    private readonly PeerProgress _peers = new(context.Options.Cluster.Replicas);
+    private readonly LongestIteration _longestIteration = new(context.Replica, resources.Log);
     private readonly long[] _ignored = new long[IgnoreNames.Length];
 
     // This array is immutable, because other threads read it while the loop runs.
@@ -43,28 +43,6 @@ internal sealed class ReplicaMonitor : ILoopObserver
     private volatile LedgerDocument? _ledgerDocument;
     private volatile bool _hasStepped;
     private View? _resignedIn; // the view in which this replica last resigned because of a slow disk
-
-    /// <param name="context">The context that <paramref name="loop"/> was made with.</param>
-    public ReplicaMonitor(
-        Replica machine,
-        ReplicaLoop loop,
-        LoopContext context,
-        IReplicatedService[] services,
-        ReplicaResources resources
-    )
-    {
-        _machine = machine;
-        _loop = loop;
-        _context = context;
-        _options = context.Options;
-        _backlog = services.OfType<IBacklogSource>().FirstOrDefault();
-        _ledger = services.OfType<LedgerService>().SingleOrDefault();
-        _resources = resources;
-        _log = resources.Log;
-        _health = new(Id, _options, context.Clock);
-        _peers = new(_options.Cluster.Replicas);
-        _longestIteration = new(Id, _log);
-    }
 
     /// <inheritdoc cref="IReplicaEpoch.AwaitsProgram"/>
     public bool AwaitsProgram { get; init; }
@@ -79,7 +57,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     public bool HasStepped => _hasStepped;
 
     /// <summary>The primary of the replica's view, as of the last iteration.</summary>
-    public ReplicaId Primary => _options.Cluster.PrimaryOf(_stats.View);
+    public ReplicaId Primary => context.Options.Cluster.PrimaryOf(_stats.View);
 
     /// <summary>The values of the gauges, as of the last iteration.</summary>
     public ReplicaGauges Gauges
@@ -89,8 +67,8 @@ internal sealed class ReplicaMonitor : ILoopObserver
             var stats = _stats;
             return new(
                 Id.Index,
-                _loop.Halted is not null ? ReplicaStatusDocument.Halted
-                    : _loop.DiskFullReason is not null ? ReplicaStatusDocument.OutOfSpace
+                loop.Halted is not null ? ReplicaStatusDocument.Halted
+                    : loop.DiskFullReason is not null ? ReplicaStatusDocument.OutOfSpace
                     : stats.Condition.ToString(),
                 stats.View.Number,
                 stats.LastExecuted.Value,
@@ -98,9 +76,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
                 stats.Pending,
                 stats.InFlight,
                 stats.Sessions,
-                _loop.Inbox.Count,
+                loop.Inbox.Count,
                 stats.Queued,
-                _loop.WaitingReplies,
+                loop.WaitingReplies,
                 _peers,
                 _longestIteration.Duration
             );
@@ -110,32 +88,32 @@ internal sealed class ReplicaMonitor : ILoopObserver
     /// <summary>The replica's health. This never waits for the loop or the file system.</summary>
     public ReplicaHealthDocument Health =>
         _health.Describe(
-            _loop.Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
-            : _loop.DiskFullReason is not null ? "has a full disk"
-            : _loop.FlushWait > Doctor.HungFlush ? $"has waited for its disk for {_loop.FlushWait.TotalSeconds:0} s"
+            loop.Halted is { } halted ? $"has halted: {halted.TrimEnd('.')}"
+            : loop.DiskFullReason is not null ? "has a full disk"
+            : loop.FlushWait > Doctor.HungFlush ? $"has waited for its disk for {loop.FlushWait.TotalSeconds:0} s"
             : AwaitsProgram ? "waits until a quorum of the members runs the same build"
             : _hasStepped ? null
             : "is executing its journal"
         ) with
         {
-            Disk = _resources.Disk?.Describe(_health.FlushTime, _loop.FlushWait),
+            Disk = resources.Disk?.Describe(_health.FlushTime, loop.FlushWait),
             Divergence = _divergence,
             Storage = _hasStepped ? DescribeStorage() : null,
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
-            Quarantines = _resources.ListQuarantines(),
-            Throttles = _loop.Shares.Clients.Describe(),
+            Quarantines = resources.ListQuarantines(),
+            Throttles = loop.Shares.Clients.Describe(),
         };
 
     /// <summary>
     /// The recent call problems with their causes, which may quote state and are only for this silo's operator. Other
     /// parties can ask for <see cref="Health"/>, which therefore leaves the causes out.
     /// </summary>
-    public CallProblemDocument[] CallProblems => _callProblems.At(_context.Clock.Now);
+    public CallProblemDocument[] CallProblems => _callProblems.At(context.Clock.Now);
 
-    private ReplicaId Id => _context.Replica;
+    private ReplicaId Id => context.Replica;
 
     /// <summary>
     /// Gets the status of the replica. This waits while the replica handles inputs, but does not wait for the disk.
@@ -143,14 +121,14 @@ internal sealed class ReplicaMonitor : ILoopObserver
     public ReplicaStatusDocument GetStatus()
     {
         var health = Health;
-        lock (_loop.Stepping)
+        lock (loop.Stepping)
         {
             // A halted replica's state may be inconsistent, so report the numbers from its last complete iteration.
-            var snapshot = _loop.Halted is null ? _machine.Snapshot() : null;
+            var snapshot = loop.Halted is null ? machine.Snapshot() : null;
             return new()
             {
                 Id = Id.Index,
-                State = _loop.DiskFullReason is not null
+                State = loop.DiskFullReason is not null
                     ? ReplicaStatusDocument.OutOfSpace
                     : snapshot?.Condition.ToString() ?? ReplicaStatusDocument.Halted,
                 View = snapshot?.View.Number ?? _stats.View.Number,
@@ -165,8 +143,8 @@ internal sealed class ReplicaMonitor : ILoopObserver
                 Rejected = _rejects.ByReason(),
                 Ignored = IgnoredByReason(),
                 RefusedBusy = _refusedBusy,
-                HaltedBecause = _loop.Halted ?? _loop.DiskFullReason,
-                Fault = _context.Faults?.Current?.Fault?.ToString(),
+                HaltedBecause = loop.Halted ?? loop.DiskFullReason,
+                Fault = context.Faults?.Current?.Fault?.ToString(),
                 Health = health,
                 AgreedTime = snapshot is { AgreedTime.Microseconds: > 0 }
                     ? snapshot.AgreedTime.ToDateTimeOffset()
@@ -182,7 +160,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     {
         _rejects.Count(reason);
         if (origin is not IncomingEnvelope.FromClients)
-            _resources.OnRejected?.Invoke(new(origin), reason);
+            resources.OnRejected?.Invoke(new(origin), reason);
     }
 
     void ILoopObserver.OnDropped(DropReason reason) => _rejects.Count(reason);
@@ -190,7 +168,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
     void ILoopObserver.OnStepping(in Arrival arrival)
     {
         if (arrival.Input.Kind == InputKind.Health)
-            _health.OnHeard(arrival.Input.Health, _machine.View, _machine.LastExecuted);
+            _health.OnHeard(arrival.Input.Health, machine.View, machine.LastExecuted);
         _peers.OnInput(arrival.Input);
     }
 
@@ -208,30 +186,30 @@ internal sealed class ReplicaMonitor : ILoopObserver
     void ILoopObserver.OnSpaceChanged(string? reason)
     {
         if (reason is null)
-            _log.SpaceAvailable(Id);
+            resources.Log.SpaceAvailable(Id);
         else
-            _log.OutOfSpace(Id, reason);
+            resources.Log.OutOfSpace(Id, reason);
     }
 
-    void ILoopObserver.OnHalted(Exception reason) => _log.Halted(Id, _machine.LastExecuted, reason);
+    void ILoopObserver.OnHalted(Exception reason) => resources.Log.Halted(Id, machine.LastExecuted, reason);
 
-    void ILoopObserver.OnIterated(in IterationCost cost) => _longestIteration.OnIterated(_context.Clock.Now, cost);
+    void ILoopObserver.OnIterated(in IterationCost cost) => _longestIteration.OnIterated(context.Clock.Now, cost);
 
     void ILoopObserver.OnPerformed()
     {
-        var hasChanged = _stats.LastExecuted != _machine.LastExecuted || _stats.Condition != _machine.Condition;
+        var hasChanged = _stats.LastExecuted != machine.LastExecuted || _stats.Condition != machine.Condition;
         _stats = new(
-            _machine.Condition,
-            _machine.View,
-            _machine.LastExecuted,
-            _machine.StableCheckpoint,
-            _machine.Pending,
-            _machine.InFlight,
-            _machine.Sessions,
-            _machine.StateSize,
-            _machine.IsStateDamaged,
-            _machine.TransferProgress,
-            _loop.Leader.Queued
+            machine.Condition,
+            machine.View,
+            machine.LastExecuted,
+            machine.StableCheckpoint,
+            machine.Pending,
+            machine.InFlight,
+            machine.Sessions,
+            machine.StateSize,
+            machine.IsStateDamaged,
+            machine.TransferProgress,
+            loop.Leader.Queued
         );
         if (_ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
         {
@@ -240,39 +218,37 @@ internal sealed class ReplicaMonitor : ILoopObserver
                 Count = range.Count,
                 First = range.First,
                 SizeBytes = _ledger.Size,
-                RetentionBytes = _options.LedgerBytes,
+                RetentionBytes = context.Options.LedgerBytes,
             };
         }
 
         // The HEALTH message is sent together with the votes, so a replica that cannot vote does not appear healthy.
         var progress = new ReplicaProgress(
-            _machine.Condition,
-            _machine.View,
-            _machine.LastExecuted,
-            _machine.Pending > 0,
-            _machine.AgreedTime
+            machine.Condition,
+            machine.View,
+            machine.LastExecuted,
+            machine.Pending > 0,
+            machine.AgreedTime
         );
         if (_health.OnProgress(progress) is { } health)
-            _loop.Broadcast(health);
-        _loop.WakeBy(_health.SendAt);
-        if (Primary == Id && _machine.IsActive && _resignedIn != _machine.View && _health.HasSlowDisk)
+            loop.Broadcast(health);
+        loop.WakeBy(_health.SendAt);
+        if (Primary == Id && machine.IsActive && _resignedIn != machine.View && _health.HasSlowDisk)
         {
-            _resignedIn = _machine.View;
-            _loop.Post(Input.ResignFor(SuspicionCause.SlowDisk));
+            _resignedIn = machine.View;
+            loop.Post(Input.ResignFor(SuspicionCause.SlowDisk));
         }
 
         _hasStepped = true;
         if (hasChanged)
             OnChanged?.Invoke();
-        if (_loop.End is not null)
+        if (loop.End is not null)
             OnEnded?.Invoke();
     }
 
     /// <remarks>The age follows this machine's clock, because the agreed time stands still without requests.</remarks>
     private WaitingWorkDocument? DescribeWaiting(WaitingWork? work) =>
-        _hasStepped
-        && work is not null
-        && _context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
+        _hasStepped && work is not null && context.Clock.WallNow.Since(new(work.Since)).TotalSeconds is >= 0 and var age
             ? new() { AgeSeconds = age, Name = work.Name }
             : null;
 
@@ -282,9 +258,9 @@ internal sealed class ReplicaMonitor : ILoopObserver
         return new()
         {
             SizeBytes = stats.StateSize,
-            QuotaBytes = _options.MaxStateBytes,
+            QuotaBytes = context.Options.MaxStateBytes,
             CallIdBytes = _backlog?.CallIds.Bytes,
-            CallIdForecastBytes = (long?)_backlog?.CallIds.ForecastAt(_context.Clock.WallNow),
+            CallIdForecastBytes = (long?)_backlog?.CallIds.ForecastAt(context.Clock.WallNow),
             ClientNearCallIdLimit = _backlog?.CallIds.ClientNearLimit?.ToString(),
             Ledger = _ledgerDocument,
             Outbox = _backlog?.Waiting,
@@ -304,7 +280,7 @@ internal sealed class ReplicaMonitor : ILoopObserver
         // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
         // eighth and so on.
         if (System.Numerics.BitOperations.IsPow2(_accusations))
-            _log.Accused(Id, evidence);
+            resources.Log.Accused(Id, evidence);
     }
 
     private void OnReported(in ProtocolEvent what, Instant now)

@@ -127,7 +127,7 @@ internal sealed class ReceiptTarget : ITarget
     private bool IsDone(ReadOnlyMemory<byte> operation, bool isRead)
     {
         _state.OnOperationFailed = static (_, failure) => Assert.IsType<OperationRejectedException>(failure);
-        var context = new OperationContext(Authority, Make.Noon, new(2), position: 0, seed: 0);
+        var context = new OperationContext(Authority, Make.Noon, new(2), Position: 0, Seed: 0);
         Assert.True(OperationResults.TryRead(_state.RunAlone(operation.Span, context, isRead), out var results));
         return results[0].Status == ExecutionStatus.Done;
     }

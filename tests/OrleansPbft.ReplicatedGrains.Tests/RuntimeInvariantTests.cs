@@ -112,7 +112,7 @@ public sealed class RuntimeInvariantTests
         for (var hours = 0; hours < 3; hours++)
             _grains.Service.Applier.OnDiscarded(
                 Client.GrainCall.Remind.Encode(),
-                new(default, now.Plus(TimeSpan.FromHours(hours)), new(hours + 1), position: 0, seed: 0)
+                new(default, now.Plus(TimeSpan.FromHours(hours)), new(hours + 1), Position: 0, Seed: 0)
             );
 
         Assert.Equal(2, Assert.Single(scheduled.All).Postponements);

@@ -11,32 +11,26 @@ namespace OrleansPbft.Client;
 /// The transport counts as connected while f + 1 replicas are connected, because an accepted answer needs that many
 /// replies. A client is told that it is not on the access list only when a quorum of replicas says so.
 /// </remarks>
-internal sealed class FederationTransport : IClientTransport, IAsyncDisposable
+internal sealed class FederationTransport(
+    EpochFollower follower,
+    ClusterInfo cluster,
+    KeyPair keys,
+    WebSocketTransportOptions options,
+    TimeProvider time
+) : IClientTransport, IAsyncDisposable
 {
-    private readonly ImmutableArray<WebSocketClientTransport> _replicas;
-    private readonly int _weakQuorum;
+    private readonly ImmutableArray<WebSocketClientTransport> _replicas =
+    [
+        .. cluster.Configuration!.Members.Select(
+            (member, i) =>
+                new WebSocketClientTransport(new(i), member.Address, cluster, keys.Certificate, options, time)
+                {
+                    Follower = follower,
+                }
+        ),
+    ];
+    private readonly int _weakQuorum = cluster.Cluster.WeakQuorum;
     private volatile bool _isClosed;
-
-    public FederationTransport(
-        EpochFollower follower,
-        ClusterInfo cluster,
-        KeyPair keys,
-        WebSocketTransportOptions options,
-        TimeProvider time
-    )
-    {
-        _weakQuorum = cluster.Cluster.WeakQuorum;
-        _replicas =
-        [
-            .. cluster.Configuration!.Members.Select(
-                (member, i) =>
-                    new WebSocketClientTransport(new(i), member.Address, cluster, keys.Certificate, options, time)
-                    {
-                        Follower = follower,
-                    }
-            ),
-        ];
-    }
 
     /// <summary>Prepares a connection that follows the federation from the newest epoch in a trusted cluster file.</summary>
     /// <param name="keys">The replicas reply only to this client. Dispose of it after the connection.</param>

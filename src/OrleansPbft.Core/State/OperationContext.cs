@@ -1,40 +1,27 @@
 namespace OrleansPbft.Core;
 
 /// <summary>Everything that an operation may use besides the state. It is the same on every replica.</summary>
-internal readonly record struct OperationContext
+/// <param name="Client">The client that signed the request.</param>
+/// <param name="Timestamp">
+/// The time on which the replicas have agreed for this batch, in UTC and whole microseconds. It follows the
+/// primary's clock. It is later than that of every batch before it.
+/// </param>
+/// <param name="Sequence">The sequence number of the batch that contains the operation.</param>
+/// <param name="Position">The operation's index in its batch, counted through all requests, from 0.</param>
+/// <param name="Seed">
+/// A seed for pseudo-random numbers, which differs for every operation. It is not secret, and a faulty primary can
+/// influence it.
+/// </param>
+internal readonly record struct OperationContext(
+    ClientId Client,
+    Instant Timestamp,
+    SequenceNumber Sequence,
+    int Position,
+    ulong Seed
+)
 {
-    public OperationContext(ClientId client, Instant timestamp, SequenceNumber sequence, int position, ulong seed)
-    {
-        Client = client;
-        Timestamp = timestamp;
-        Sequence = sequence;
-        Position = position;
-        Seed = seed;
-    }
-
-    /// <summary>The client that signed the request.</summary>
-    public ClientId Client { get; init; }
-
-    /// <summary>
-    /// The time on which the replicas have agreed for this batch, in UTC and whole microseconds. It follows the
-    /// primary's clock. It is later than that of every batch before it.
-    /// </summary>
-    public Instant Timestamp { get; init; }
-
-    /// <summary>The sequence number of the batch that contains the operation.</summary>
-    public SequenceNumber Sequence { get; init; }
-
-    /// <summary>The operation's index in its batch, counted through all requests, from 0.</summary>
-    public int Position { get; init; }
-
     /// <summary>The operation's index in its request, from 0.</summary>
     public int IndexInRequest { get; init; }
-
-    /// <summary>
-    /// A seed for pseudo-random numbers, which differs for every operation. It is not secret, and a faulty primary can
-    /// influence it.
-    /// </summary>
-    public ulong Seed { get; init; }
 
     /// <summary>
     /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began.

@@ -533,7 +533,7 @@ internal sealed class ReplicatedState
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
         var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
-        return new(default, time, sequence, position: 0, seed: 0) { IsStateFull = Size >= quota };
+        return new(default, time, sequence, Position: 0, Seed: 0) { IsStateFull = Size >= quota };
     }
 
     private void ExecuteRequests(

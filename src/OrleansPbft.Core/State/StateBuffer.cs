@@ -6,18 +6,13 @@ namespace OrleansPbft.Core;
 /// The replicated state between two checkpoints: the tables of the last checkpoint (the base), plus their later changes
 /// in memory. The next checkpoint is built from this buffer. Not thread-safe.
 /// </summary>
-internal sealed class StateBuffer
+/// <inheritdoc cref="TableBuffer(StateSnapshot, int, long, Action)" path="/param"/>
+internal sealed class StateBuffer(StateSnapshot checkpoint, long cacheBytes = 1 << 20, Action? onDamage = null)
 {
-    /// <inheritdoc cref="TableBuffer(StateSnapshot, int, long, Action)"/>
-    public StateBuffer(StateSnapshot checkpoint, long cacheBytes = 1 << 20, Action? onDamage = null)
-    {
-        Checkpoint = checkpoint;
-        Tables = [.. checkpoint.Header.Tables.Select((_, i) => new TableBuffer(checkpoint, i, cacheBytes, onDamage))];
-    }
+    public StateSnapshot Checkpoint { get; private set; } = checkpoint;
 
-    public StateSnapshot Checkpoint { get; private set; }
-
-    public ImmutableArray<TableBuffer> Tables { get; }
+    public ImmutableArray<TableBuffer> Tables { get; } =
+    [.. checkpoint.Header.Tables.Select((_, i) => new TableBuffer(checkpoint, i, cacheBytes, onDamage))];
 
     public bool IsChanged => Tables.Any(static table => table.IsChanged);
 

@@ -7,20 +7,17 @@ namespace OrleansPbft.Security;
 /// <remarks>
 /// The prepared hash is kept for the next MAC, because preparing one costs more than computing the MAC of an envelope.
 /// </remarks>
-internal sealed class SessionMacKey : IDisposable
+/// <param name="key">32 bytes of pinned memory. They are zeroed when this is disposed.</param>
+internal sealed class SessionMacKey(Memory<byte> key) : IDisposable
 {
-    private readonly Memory<byte> _key;
-    private readonly KeyPool<IncrementalHash> _prepared;
-    private volatile bool _isZeroed;
+    private readonly Memory<byte> _key = key;
 
-    /// <summary>Takes over a key.</summary>
-    /// <param name="key">32 bytes of pinned memory. They are zeroed when this is disposed.</param>
-    public SessionMacKey(Memory<byte> key)
-    {
-        _key = key;
-        // Pool only one HMAC object for each key, because a replica has keys for thousands of clients.
-        _prepared = new(() => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, _key.Span), kept: 1);
-    }
+    // Pool only one HMAC object for each key, because a replica has keys for thousands of clients.
+    private readonly KeyPool<IncrementalHash> _prepared = new(
+        () => IncrementalHash.CreateHMAC(HashAlgorithmName.SHA256, key.Span),
+        kept: 1
+    );
+    private volatile bool _isZeroed;
 
     /// <summary>The key itself. All zero after it was disposed.</summary>
     public ReadOnlySpan<byte> Bytes => _key.Span;

@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Storage;
 
 /// <summary>A file of a <see cref="DirectoryStorage"/>.</summary>
-internal sealed class DirectoryFile : IJournalFile
+internal sealed class DirectoryFile(SafeFileHandle handle, string path) : IJournalFile
 {
     /// <summary>
     /// A write that extends the file is split into pieces of this size. Linux caches the data of one large write as one
@@ -12,18 +12,12 @@ internal sealed class DirectoryFile : IJournalFile
     /// </summary>
     private const int GrowthBytes = 16 << 10;
 
-    private readonly SafeFileHandle _handle;
-    private readonly string _path;
+    private readonly SafeFileHandle _handle = handle;
 
-    internal DirectoryFile(SafeFileHandle handle, string path)
-    {
-        _handle = handle;
-        // Error messages use the file's final name, because the handle stays open when the file is renamed.
-        _path = FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path;
-        Length = RandomAccess.GetLength(handle);
-    }
+    // Error messages use the file's final name, because the handle stays open when the file is renamed.
+    private readonly string _path = FileNames.IsUnfinished(path) ? Path.ChangeExtension(path, null) : path;
 
-    public long Length { get; private set; }
+    public long Length { get; private set; } = RandomAccess.GetLength(handle);
 
     /// <summary>
     /// Creates a file that only its owner can read, because the file may contain a private key or clients' data.

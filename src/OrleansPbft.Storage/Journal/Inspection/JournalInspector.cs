@@ -6,12 +6,13 @@ namespace OrleansPbft.Storage;
 /// <summary>
 /// Reads the segments of a replica's journal without locking or changing them, even while the replica runs.
 /// </summary>
-internal sealed class JournalInspector
+/// <param name="stateStorage">The storage of the state database, if it is not that of the journal.</param>
+internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
 {
     private const int MaxReads = 3;
 
-    private readonly IJournalStorage _storage;
-    private readonly IJournalStorage _stateStorage;
+    private readonly IJournalStorage _storage = storage;
+    private readonly IJournalStorage _stateStorage = stateStorage ?? storage;
 
     /// <summary>
     /// Inspects a journal directory. If the directory has no state database, the parent's database is used, because a
@@ -25,12 +26,6 @@ internal sealed class JournalInspector
                 ? null
                 : new DirectoryStorage(Path.Combine(path, ".."))
         ) => JournalDirectory.RequireFormat(_storage);
-
-    /// <summary>Inspects a journal in any storage. The state database may be in a separate storage.</summary>
-    public JournalInspector(IJournalStorage storage, IJournalStorage? stateStorage = null)
-    {
-        (_storage, _stateStorage) = (storage, stateStorage ?? storage);
-    }
 
     /// <summary>Reads all records and all rows of the state, and reports whether they are intact.</summary>
     /// <exception cref="IOException">
@@ -55,9 +50,7 @@ internal sealed class JournalInspector
     /// <summary>
     /// Enumerates all readable records in order. A damaged segment yields the records that precede the damage.
     /// </summary>
-    /// <exception cref="IOException">
-    /// A file cannot be read, or the running replica has deleted a file during the inspection.
-    /// </exception>
+    /// <inheritdoc cref="Inspect" path="/exception"/>
     public IEnumerable<InspectedRecord> Records()
     {
         var (segments, _) = ReadSegments();
