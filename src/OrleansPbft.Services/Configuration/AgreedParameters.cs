@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Reflection;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
@@ -33,30 +34,20 @@ internal static class AgreedParameters
         nameof(ProtocolOptions.CallIdRetentionSeconds),
     ];
 
+    private static readonly Func<ProtocolOptions, int>[] Getters =
+    [
+        .. Names.Select(static name => PropertyOf(name).GetMethod!.CreateDelegate<Func<ProtocolOptions, int>>()),
+    ];
+
+    private static readonly Action<ProtocolOptions, int>[] Setters =
+    [
+        .. Names.Select(static name => PropertyOf(name).SetMethod!.CreateDelegate<Action<ProtocolOptions, int>>()),
+    ];
+
     private static ReadOnlySpan<byte> Domain => "OrleansPbft/1 parameters\0"u8;
 
     /// <summary>The values of the options in <see cref="Names"/>, in the same order.</summary>
-    public static ImmutableArray<int> ValuesOf(ProtocolOptions options)
-    {
-        ArgumentNullException.ThrowIfNull(options);
-        return
-        [
-            options.CheckpointInterval,
-            options.LogWindow,
-            options.MaxBatchSize,
-            options.MaxBatchBytes,
-            options.MaxSessions,
-            options.SessionWindow,
-            options.MaxSessionReplyBytes,
-            options.MaxOperationsPerRequest,
-            options.MaxRequestBytes,
-            options.MaxResultBytes,
-            options.MaxStateMiB,
-            options.LedgerMiB,
-            options.FormatVersion,
-            options.CallIdRetentionSeconds,
-        ];
-    }
+    public static ImmutableArray<int> ValuesOf(ProtocolOptions options) => [.. Getters.Select(get => get(options))];
 
     /// <summary>
     /// Makes options with these values, in the order of <see cref="Names"/>. All other options have their defaults.
@@ -100,23 +91,13 @@ internal static class AgreedParameters
         return Digest.Of(bytes);
     }
 
-    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values) =>
-        options with
-        {
-            Cluster = cluster,
-            CheckpointInterval = values[0],
-            LogWindow = values[1],
-            MaxBatchSize = values[2],
-            MaxBatchBytes = values[3],
-            MaxSessions = values[4],
-            SessionWindow = values[5],
-            MaxSessionReplyBytes = values[6],
-            MaxOperationsPerRequest = values[7],
-            MaxRequestBytes = values[8],
-            MaxResultBytes = values[9],
-            MaxStateMiB = values[10],
-            LedgerMiB = values[11],
-            FormatVersion = values[12],
-            CallIdRetentionSeconds = values[13],
-        };
+    private static ProtocolOptions With(ProtocolOptions options, ClusterSize cluster, ReadOnlySpan<int> values)
+    {
+        var copy = options with { Cluster = cluster };
+        for (var i = 0; i < Setters.Length; i++)
+            Setters[i](copy, values[i]);
+        return copy;
+    }
+
+    private static PropertyInfo PropertyOf(string name) => typeof(ProtocolOptions).GetProperty(name)!;
 }
