@@ -293,7 +293,7 @@ internal static partial class Commands
     private static ClusterTarget TargetOf(ParseResult parsed)
     {
         var cluster = parsed.GetRequiredValue(Cluster);
-        return Directory.Exists(cluster) ? ClusterTarget.Federation(cluster) : ClusterTarget.Silo(new Uri(cluster));
+        return Directory.Exists(cluster) ? new(new() { Folder = cluster }) : ClusterTarget.Silo(new Uri(cluster));
     }
 
     /// <summary>Defines a command whose report has no exit code of its own, and throws if it fails.</summary>

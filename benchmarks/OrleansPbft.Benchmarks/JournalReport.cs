@@ -49,7 +49,11 @@ internal static class JournalReport
         );
         foreach (var votes in new[] { 1, 2, 8, 64, 512 })
         {
-            using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"votes-{votes}"), Cluster, new(0));
+            using var directory = JournalDirectory.Acquire(
+                new DirectoryStorage(Path.Combine(folder, $"votes-{votes}")),
+                Cluster,
+                new(0)
+            );
             using var journal = directory.Open().Journal;
             var until = Stopwatch.GetTimestamp() + (Seconds * Stopwatch.Frequency);
             var before = journal.Statistics;
@@ -77,7 +81,11 @@ internal static class JournalReport
         foreach (var bytes in new[] { 4 << 10, 64 << 10, 1 << 20 })
         {
             var plain = PlainFlushes(Path.Combine(folder, "plain"), bytes) * bytes / 1e6;
-            using var directory = JournalDirectory.Acquire(Path.Combine(folder, $"batches-{bytes}"), Cluster, new(0));
+            using var directory = JournalDirectory.Acquire(
+                new DirectoryStorage(Path.Combine(folder, $"batches-{bytes}")),
+                Cluster,
+                new(0)
+            );
             using var journal = directory.Open().Journal;
             var proposal = Proposal(1, bytes);
             var until = Stopwatch.GetTimestamp() + (Seconds * Stopwatch.Frequency);
@@ -98,7 +106,7 @@ internal static class JournalReport
     {
         var path = Path.Combine(folder, "recovery");
         var options = new ProtocolOptions { Cluster = new(4) };
-        using (var directory = JournalDirectory.Acquire(path, Cluster, new(0)))
+        using (var directory = JournalDirectory.Acquire(new DirectoryStorage(path), Cluster, new(0)))
         {
             using var journal = directory.Open().Journal;
             // The batches are executed here only to compute the state digest for the checkpoint certificate.
@@ -137,7 +145,7 @@ internal static class JournalReport
             journal.Flush();
         }
 
-        using var again = JournalDirectory.Acquire(path, Cluster, new(0));
+        using var again = JournalDirectory.Acquire(new DirectoryStorage(path), Cluster, new(0));
         var clock = Stopwatch.StartNew();
         var recovered = again.Open();
         var opened = clock.Elapsed;

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using OrleansPbft.Client;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft;
@@ -42,28 +41,12 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     private ClusterTarget? _ownTarget;
     private int _isDisposed;
 
-    /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
-    /// <param name="transport">Reaches the replicas. Not disposed with the client.</param>
-    /// <param name="verifier">
-    /// Verifies signatures. If clients share a verifier, a signature that covers many replies is verified only once.
-    /// </param>
-    /// <exception cref="ArgumentException">
-    /// The options contradict themselves. The message lists all problems.
-    /// </exception>
-    internal PbftClient(
-        ClusterInfo cluster,
-        KeyPair keyPair,
-        IClientTransport transport,
-        SignatureVerifier verifier,
-        PbftClientOptions? options = null,
-        TimeProvider? time = null
-    )
-        : this(new(cluster, (_, _) => transport, verifier, time), keyPair, options, time) { }
-
     /// <summary>
     /// Creates a client that switches to each new epoch that <paramref name="follower"/> verifies. Clients with the
     /// same follower and key share one <see cref="ClientMailbox"/>.
     /// </summary>
+    /// <param name="keyPair">The key of the client. Not disposed with the client.</param>
+    /// <exception cref="ArgumentException">The options contradict themselves. The message lists all problems.</exception>
     internal PbftClient(EpochFollower follower, KeyPair keyPair, PbftClientOptions? options, TimeProvider? time)
     {
         ArgumentNullException.ThrowIfNull(keyPair);

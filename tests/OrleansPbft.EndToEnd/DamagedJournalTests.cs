@@ -71,7 +71,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         Directory.Delete(journal.Path, recursive: true);
         using (
             var directory = JournalDirectory.Acquire(
-                journal.Path,
+                new DirectoryStorage(journal.Path),
                 fixture.Federation.File.Id,
                 new(Replica),
                 new() { SegmentBytes = 8 << 10 }

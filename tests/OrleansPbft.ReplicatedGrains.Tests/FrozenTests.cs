@@ -262,7 +262,7 @@ public sealed class FrozenTests : IDisposable
         Func<object>[] uses =
         [
             () => MemberDirectory.Open(directory, "replica-0", known, new()),
-            () => JournalDirectory.Acquire(journal, known.Current.Membership.Id, new(0)),
+            () => JournalDirectory.Acquire(new DirectoryStorage(journal), known.Current.Membership.Id, new(0)),
             () => new JournalInspector(journal),
             () => new StateRecovery(new(Backup: null, [_copy], [], Until: null), recovery),
             () => ClusterFile.LoadOwn(cluster),
@@ -325,7 +325,7 @@ public sealed class FrozenTests : IDisposable
         var before = FrozenFiles.Fingerprint(_copy);
 
         var refusal = Assert.Throws<JournalMismatchException>(() =>
-            JournalDirectory.Acquire(journal, file.Current.Membership.Id, new(0))
+            JournalDirectory.Acquire(new DirectoryStorage(journal), file.Current.Membership.Id, new(0))
         );
 
         Assert.Contains(

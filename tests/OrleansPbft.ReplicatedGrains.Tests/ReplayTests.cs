@@ -82,7 +82,7 @@ public sealed class ReplayTests : IDisposable
             grains,
             new LedgerService(cluster.Options, cluster.Info.Services, [grains], [])
         );
-        using (var journal = JournalDirectory.Acquire(JournalOf(0), cluster.Id, new(0)))
+        using (var journal = JournalDirectory.Acquire(new DirectoryStorage(JournalOf(0)), cluster.Id, new(0)))
             new Replica(new(0), cluster.Options, state).Recover(journal.ReadRecords()); // compares each digest
         Assert.InRange(state.LastExecuted.Value, last, long.MaxValue);
 

@@ -39,7 +39,7 @@ internal sealed class AttackedFederation(string? keptFolder, int port)
 
     public KeyPair FaultyAdminKey => field ??= KeyFile.Load(PathOf(FaultyMember, ConfigFolder.AdminKey));
 
-    public ClusterTarget Target => ClusterTarget.Federation(ClientFolder);
+    public ClusterTarget Target => new(new() { Folder = ClientFolder });
 
     public ClusterInfo Cluster => _connection!.Cluster;
 

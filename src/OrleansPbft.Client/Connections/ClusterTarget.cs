@@ -53,8 +53,6 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 
     public static ClusterTarget Silo(Uri silo) => new(new() { Endpoint = silo.AbsoluteUri });
 
-    public static ClusterTarget Federation(string folder) => new(new() { Folder = folder });
-
     /// <summary>Checks and copies an application's options, and loads its key. Only such a target needs disposal.</summary>
     /// <exception cref="ArgumentException">The options are invalid. No file has been created.</exception>
     public static ClusterTarget Load(PbftClientOptions options, IServiceProvider? host = null)

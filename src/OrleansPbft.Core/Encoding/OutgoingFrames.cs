@@ -96,10 +96,4 @@ internal sealed class OutgoingFrames(int maxBytes)
             Bytes -= LinkFrame.BytesOf(envelope.Length);
         }
     }
-
-    public void Clear()
-    {
-        _frames.Clear();
-        Bytes = 0;
-    }
 }

@@ -12,7 +12,4 @@ internal interface IClientMessage : IMessage
 {
     /// <summary>The client that sent the message.</summary>
     ClientId Client { get; }
-
-    /// <summary>The encoded message with its signature, exactly as received.</summary>
-    ReadOnlyMemory<byte> Envelope { get; }
 }

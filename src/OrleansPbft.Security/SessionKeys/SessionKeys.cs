@@ -20,15 +20,16 @@ internal sealed class SessionKeys : IDisposable
     private readonly KeyExchange _exchange;
     private bool _isDisposed;
 
-    private SessionKeys(
+    /// <param name="secret">The first secret, of the given generation, for test vectors; null to generate one.</param>
+    internal SessionKeys(
         ClusterId cluster,
         int replicas,
         SessionParty self,
         KeyPair keyPair,
         SessionKeyOptions? options,
         TimeProvider? time,
-        ECDiffieHellman? secret,
-        long generation
+        ECDiffieHellman? secret = null,
+        long generation = 0
     )
     {
         options ??= new();
@@ -83,7 +84,7 @@ internal sealed class SessionKeys : IDisposable
         KeyPair keyPair,
         SessionKeyOptions? options = null,
         TimeProvider? time = null
-    ) => new(cluster, replicas, SessionParty.Of(self), keyPair, options, time, secret: null, generation: 0);
+    ) => new(cluster, replicas, SessionParty.Of(self), keyPair, options, time);
 
     /// <summary>Makes the session keys of a client.</summary>
     /// <inheritdoc cref="OfReplica"/>
@@ -93,18 +94,7 @@ internal sealed class SessionKeys : IDisposable
         KeyPair keyPair,
         SessionKeyOptions? options = null,
         TimeProvider? time = null
-    ) => new(cluster, replicas, SessionParty.Of(keyPair.ClientId), keyPair, options, time, secret: null, generation: 0);
-
-    /// <summary>Makes session keys from a given first secret, for test vectors.</summary>
-    internal static SessionKeys OfSecret(
-        ClusterId cluster,
-        int replicas,
-        SessionParty self,
-        KeyPair keyPair,
-        ECDiffieHellman secret,
-        long generation,
-        TimeProvider? time = null
-    ) => new(cluster, replicas, self, keyPair, options: null, time, secret, generation);
+    ) => new(cluster, replicas, SessionParty.Of(keyPair.ClientId), keyPair, options, time);
 
     /// <summary>Sets where announcements are sent from now on.</summary>
     public void Attach(IEnvelopeSink sink)

@@ -72,7 +72,6 @@ internal sealed class Caller
     /// <summary>Identifies the caller of a request. The answer is kept with the request.</summary>
     public static Caller Of(HttpContext context)
     {
-        ArgumentNullException.ThrowIfNull(context);
         if (context.Features.Get<Caller>() is { } known)
             return known;
         var connection = context.Features.Get<ConnectionIdentity>() ?? ConnectionIdentity.Unknown;

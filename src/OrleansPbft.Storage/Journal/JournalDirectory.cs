@@ -44,23 +44,7 @@ internal sealed class JournalDirectory : IDisposable
         (_state, _ownsState) = (sharedState ?? new(storage.CreateEngine()), sharedState is null);
     }
 
-    /// <summary>
-    /// Takes ownership of a journal in a directory of the file system. The directory is made if it does not exist.
-    /// </summary>
-    /// <exception cref="JournalInUseException">Another process has locked the journal.</exception>
-    /// <exception cref="JournalMismatchException">The journal has another version. Nothing was changed.</exception>
-    public static JournalDirectory Acquire(
-        string path,
-        ClusterId cluster,
-        ReplicaId replica,
-        JournalOptions? options = null
-    )
-    {
-        ArgumentException.ThrowIfNullOrWhiteSpace(path);
-        return Acquire(new DirectoryStorage(path), cluster, replica, options);
-    }
-
-    /// <summary>Takes ownership of a journal in any storage.</summary>
+    /// <summary>Takes ownership of a journal.</summary>
     /// <param name="sharedState">
     /// The state database that the journals of all epochs share. By default, the journal has its own database in its
     /// directory.

@@ -105,7 +105,7 @@ public sealed class JournalCommandTests : IDisposable
     private void Write(int records)
     {
         using var directory = JournalDirectory.Acquire(
-            Folder,
+            new DirectoryStorage(Folder),
             new ClusterId(42),
             new(0),
             new() { SegmentBytes = 8 << 10 }

@@ -114,7 +114,7 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
         var folder = Path.Combine(_directory.FullName, "replica-0");
         using (
             var directory = JournalDirectory.Acquire(
-                folder,
+                new DirectoryStorage(folder),
                 new ClusterId(42),
                 new(0),
                 new() { SegmentBytes = 8 << 10 }

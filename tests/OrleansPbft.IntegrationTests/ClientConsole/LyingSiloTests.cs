@@ -146,7 +146,7 @@ public sealed partial class LyingSiloTests : IClassFixture<LyingSiloTests.Silo>
         {
             using (
                 var directory = JournalDirectory.Acquire(
-                    folder.FullName,
+                    new DirectoryStorage(folder.FullName),
                     new ClusterId(42),
                     new(0),
                     new() { SegmentBytes = 8 << 10, Owner = Lies.Text }

@@ -183,7 +183,12 @@ public sealed class SessionKeyTests : IDisposable
     }
 
     private PbftClient Client(TimeProvider? time = null) =>
-        new(_replicas.Cluster, _key, _replicas, new(new()), new() { RequestTimeout = TimeSpan.FromSeconds(30) }, time);
+        new(
+            new(_replicas.Cluster, (_, _) => _replicas, new(new()), time),
+            _key,
+            new() { RequestTimeout = TimeSpan.FromSeconds(30) },
+            time
+        );
 
     private static Task<OperationOutcome> SubmitAsync(PbftClient client) =>
         client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken).InTime();

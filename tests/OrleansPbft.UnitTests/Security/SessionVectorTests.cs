@@ -16,11 +16,13 @@ public sealed class SessionVectorTests : IDisposable
 
     public SessionVectorTests()
     {
-        _receiver = SessionKeys.OfSecret(
+        _receiver = new(
             _cluster.Membership.Id,
             4,
             SessionParty.Of(new ReplicaId(1)),
             _cluster.Keys[1],
+            options: null,
+            time: null,
             Secret(302),
             generation: 2000
         );

@@ -35,7 +35,7 @@ public sealed class DirectoryStorageTests : IDisposable
         var from = 0;
         for (var start = 1; start <= 3; start++)
         {
-            using var directory = JournalDirectory.Acquire(Path, Make.Cluster, new(0), options);
+            using var directory = JournalDirectory.Acquire(new DirectoryStorage(Path), Make.Cluster, new(0), options);
             var recovered = directory.Open();
             Assert.Equal((start == 1, start), (recovered.IsNew, recovered.Journal.FencingToken));
             var actual = TestMember.From(0, cluster.Options, recovered.Records);
@@ -81,9 +81,11 @@ public sealed class DirectoryStorageTests : IDisposable
     [Fact]
     public void A_directory_in_use_cannot_be_acquired_again()
     {
-        using var first = JournalDirectory.Acquire(Path, Make.Cluster, new(0));
+        using var first = JournalDirectory.Acquire(new DirectoryStorage(Path), Make.Cluster, new(0));
 
-        var refusal = Assert.Throws<JournalInUseException>(() => JournalDirectory.Acquire(Path, Make.Cluster, new(0)));
+        var refusal = Assert.Throws<JournalInUseException>(() =>
+            JournalDirectory.Acquire(new DirectoryStorage(Path), Make.Cluster, new(0))
+        );
 
         Assert.Contains(
             $"process {Environment.ProcessId} on {Environment.MachineName}",
@@ -98,7 +100,7 @@ public sealed class DirectoryStorageTests : IDisposable
     public void Other_users_cannot_read_the_journal_directory()
     {
         Requires.Unix("file modes");
-        JournalDirectory.Acquire(Path, Make.Cluster, new(0)).Dispose();
+        JournalDirectory.Acquire(new DirectoryStorage(Path), Make.Cluster, new(0)).Dispose();
 
         Assert.Equal(
             UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,

@@ -10,16 +10,8 @@ internal static class ClientPortExtensions
     /// Adds the client port. The host must also supply an <see cref="IClientGateway"/> and call
     /// <see cref="MapPbftClientPort"/>.
     /// </summary>
-    /// <param name="services">The host's services.</param>
-    /// <param name="configure">Sets the limits of the port.</param>
-    public static IServiceCollection AddPbftClientPort(
-        this IServiceCollection services,
-        Action<ClientPortOptions>? configure = null
-    )
+    public static IServiceCollection AddPbftClientPort(this IServiceCollection services)
     {
-        ArgumentNullException.ThrowIfNull(services);
-        if (configure is not null)
-            services.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<ClientPort>();
@@ -39,7 +31,6 @@ internal static class ClientPortExtensions
         string pattern = LinkFrame.ClientPath
     )
     {
-        ArgumentNullException.ThrowIfNull(endpoints);
         var port = endpoints.ServiceProvider.GetRequiredService<ClientPort>();
         var pipeline = endpoints.CreateApplicationBuilder();
         pipeline.Use(TlsConnection.BypassPipesAsync);

@@ -17,16 +17,8 @@ internal static class ReplicaLinkExtensions
     /// Adds the links. The host must also call <see cref="ReplicaLinks.Connect"/>,
     /// <see cref="UsePbftTls"/> and <see cref="MapPbftReplicaLinks"/>.
     /// </summary>
-    /// <param name="services">The host's services.</param>
-    /// <param name="configure">Sets the options of the links.</param>
-    public static IServiceCollection AddPbftReplicaLinks(
-        this IServiceCollection services,
-        Action<ReplicaLinkOptions>? configure = null
-    )
+    public static IServiceCollection AddPbftReplicaLinks(this IServiceCollection services)
     {
-        ArgumentNullException.ThrowIfNull(services);
-        if (configure is not null)
-            services.Configure(configure);
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<CoalescingTimeProvider>();
@@ -43,7 +35,6 @@ internal static class ReplicaLinkExtensions
     /// <summary>Serves the links from peers.</summary>
     public static IEndpointConventionBuilder MapPbftReplicaLinks(this IEndpointRouteBuilder endpoints)
     {
-        ArgumentNullException.ThrowIfNull(endpoints);
         var links = endpoints.ServiceProvider.GetRequiredService<ReplicaLinks>();
         return endpoints.Map(ReplicaProtocol.Path, new RequestDelegate(links.HandleAsync)).ExcludeFromDescription();
     }
@@ -66,7 +57,6 @@ internal static class ReplicaLinkExtensions
         int maxConnections = 2048
     )
     {
-        ArgumentNullException.ThrowIfNull(listen);
         var services = listen.ApplicationServices;
         var handshakes = new HandshakeLog(
             services.GetService<TimeProvider>() ?? TimeProvider.System,
@@ -95,7 +85,6 @@ internal static class ReplicaLinkExtensions
     /// <param name="maxConnections">How many connections there may be.</param>
     public static ListenOptions UsePbftPlaces(this ListenOptions listen, int maxConnections = 2048)
     {
-        ArgumentNullException.ThrowIfNull(listen);
         listen.Use(new ConnectionGuard(listen.ApplicationServices, maxConnections).AroundPlain);
         return listen;
     }

@@ -20,7 +20,7 @@ internal sealed class ClientUnderTest : IAsyncDisposable
         Replicas = new(window: window);
         Transport = new(new WireLimits(Replicas.Options));
         Replicas.DigestOf = Transport.DigestOf;
-        Client = new(Replicas.Cluster, _key, Transport, Verifier, options, Time);
+        Client = new(new(Replicas.Cluster, (_, _) => Transport, Verifier, Time), _key, options, Time);
     }
 
     public ManualTime Time { get; } = new();

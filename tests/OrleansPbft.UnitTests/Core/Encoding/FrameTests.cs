@@ -139,7 +139,7 @@ public sealed class FrameTests
         Assert.Equal(2, frames.AddDroppingOldest(new(2), new byte[15 + LinkFrame.HeaderBytes]));
         Assert.Equal((1, LinkFrame.BytesOf(10) + LinkFrame.BytesOf(5)), (frames.Count, frames.Bytes));
 
-        frames.Clear();
+        frames = new(maxBytes: frames.Bytes);
         Assert.Equal((0, 0, 0), (frames.Count, frames.Bytes, frames.NextMessageBytes(100)));
         Assert.True(frames.TryAdd(new(0), new byte[10]));
         // A frame that just fits is included.

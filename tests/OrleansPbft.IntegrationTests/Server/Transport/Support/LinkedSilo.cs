@@ -39,7 +39,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
             )
         );
         builder.Services.AddPbftTlsTransport();
-        builder.Services.AddPbftReplicaLinks(configure);
+        builder.Services.AddPbftReplicaLinks().Configure<ReplicaLinkOptions>(options => configure?.Invoke(options));
         _app = builder.Build();
         _app.MapPbftReplicaLinks();
         Counted = new(_app.Services.GetRequiredService<IMeterFactory>());

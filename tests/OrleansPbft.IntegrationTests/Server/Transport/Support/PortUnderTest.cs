@@ -70,7 +70,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
         );
         builder.Services.AddSingleton<TimeProvider>(time);
         builder.Services.AddSingleton<IClientGateway>(node);
-        builder.Services.AddPbftClientPort(configure);
+        builder.Services.AddPbftClientPort().Configure<ClientPortOptions>(options => configure?.Invoke(options));
         var app = builder.Build();
         app.MapPbftClientPort();
         app.MapGet(ClusterInfo.Path, () => Results.Text(replicas.Cluster.ToJson(), "application/json"));
