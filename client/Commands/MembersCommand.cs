@@ -205,12 +205,7 @@ internal static class MembersCommand
         {
             var target = context.Options.TargetOf(parse);
             var document = target.Endpoint is { } silo
-                ? SiloHttp.Read(
-                    await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, null, cancelled),
-                    MembersJson.Default.MembersDocument,
-                    silo,
-                    MembersDocument.Path
-                )
+                ? await SiloHttp.GetAsync(silo, MembersDocument.Path, MembersJson.Default.MembersDocument, cancelled)
                 : Describe(await target.FetchHistoryAsync(cancelled));
             var history = document.History.Reverse().ToArray();
             return CommandOutput.Done(

@@ -368,11 +368,7 @@ public static class GrainDataExtensions
     public static Task<IReadOnlyList<ClientInfo>> ListRolesAsync(
         this IPbftClient authority,
         CancellationToken cancellationToken = default
-    ) =>
-        GrainFailure.RethrowAsync(
-            new GrainClient(authority).ListClientsAsync(cancellationToken),
-            new ClientGrainFactory(authority).Reader
-        );
+    ) => AskAsync(authority, grains => grains.ListClientsAsync(cancellationToken));
 
     /// <summary>Gets the name and the roles of this client, or of the user on whose behalf it calls.</summary>
     /// <returns>The name and roles; null if the role authority has not named the client.</returns>
@@ -388,18 +384,14 @@ public static class GrainDataExtensions
     private static string NameOf<TGrain>() => GrainInterface.Of(typeof(TGrain)).Name;
 
     private static Task<T> ReadAsync<T>(IPbftClient client, GrainCall call, CancellationToken cancellationToken) =>
-        GrainFailure.RethrowAsync(
-            new GrainClient(client).ReadAsync<T>(call, cancellationToken),
-            new ClientGrainFactory(client).Reader
-        );
+        AskAsync(client, grains => grains.ReadAsync<T>(call, cancellationToken));
 
     private static Task<GrainAnswer> ChangeAsync(
         IPbftClient client,
         GrainCall call,
         CancellationToken cancellationToken
-    ) =>
-        GrainFailure.RethrowAsync(
-            new GrainClient(client).AskAsync(call, isReadOnly: false, cancellationToken),
-            new ClientGrainFactory(client).Reader
-        );
+    ) => AskAsync(client, grains => grains.AskAsync(call, isReadOnly: false, cancellationToken));
+
+    private static Task<T> AskAsync<T>(IPbftClient client, Func<GrainClient, Task<T>> ask) =>
+        GrainFailure.RethrowAsync(ask(new(client)), new ClientGrainFactory(client).Reader);
 }

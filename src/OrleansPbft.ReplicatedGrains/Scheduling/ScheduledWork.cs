@@ -43,12 +43,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// the work are enough to fail it.
     /// </remarks>
     public ScheduledWork Postponed(Instant now) =>
-        this with
-        {
-            Due = RetryAt(now, Postponements),
-            WaitingSince = WaitingSince ?? Due,
-            Postponements = Postponements + 1,
-        };
+        (this with { Postponements = Postponements + 1 }).BackOff(now, Postponements);
 
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
@@ -69,9 +64,17 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
 
-    /// <summary>When to try again, with exponential backoff from 1 s to 1 h.</summary>
-    protected static long RetryAt(Instant now, int failures) =>
-        now.Plus(TimeSpan.FromSeconds(Math.Min(1L << Math.Min(failures, 30), 3600))).Microseconds;
+    /// <summary>Delays the work for another try, with exponential backoff from 1 s to 1 h.</summary>
+    protected ScheduledWork BackOff(Instant now, int failures) =>
+        Delay(now, TimeSpan.FromSeconds(Math.Min(1L << Math.Min(failures, 30), 3600)));
+
+    /// <summary>Makes the work due after a pause. It keeps the time when it was first due.</summary>
+    protected ScheduledWork Delay(Instant now, TimeSpan pause) =>
+        this with
+        {
+            Due = now.Plus(pause).Microseconds,
+            WaitingSince = WaitingSince ?? Due,
+        };
 }
 
 /// <summary>A grain's reminder.</summary>
@@ -143,12 +146,7 @@ internal sealed record Reminder(
     public override string Describe() => "reminder";
 
     public override ScheduledWork AfterFailure(Instant now, string error) =>
-        this with
-        {
-            Due = RetryAt(now, Failures),
-            WaitingSince = WaitingSince ?? Due,
-            Failures = Failures + 1,
-        };
+        (this with { Failures = Failures + 1 }).BackOff(now, Failures);
 
     public override void Run(GrainTransaction transaction)
     {

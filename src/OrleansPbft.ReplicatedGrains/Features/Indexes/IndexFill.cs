@@ -36,10 +36,8 @@ internal sealed record IndexFill(
     public override string Describe() => "fill of the index";
 
     public override ScheduledWork AfterFailure(Instant now, string error) =>
-        this with
+        Delay(now, Pause) with
         {
-            Due = now.Plus(Pause).Microseconds,
-            WaitingSince = WaitingSince ?? Due,
             Postponements = 0,
         };
 

@@ -32,12 +32,7 @@ internal sealed record OutboxCallback(
         check.FindLoss(Path, grain => OutboxFeature.ReadAnswers(check, grain, Name, Answers));
 
     public override ScheduledWork AfterFailure(Instant now, string error) =>
-        this with
-        {
-            Due = RetryAt(now, Failures),
-            WaitingSince = WaitingSince ?? Due,
-            Failures = Failures + 1,
-        };
+        (this with { Failures = Failures + 1 }).BackOff(now, Failures);
 
     /// <remarks>
     /// Answered requests are removed at once. So if the request still exists, the callback is due because the request has
