@@ -51,10 +51,7 @@ public sealed record TraceSummaryDocument
     /// <summary>The id for <c>GET /v1/traces/{id}</c>, as in <see cref="TraceDocument.Id"/>.</summary>
     public required string Id { get; init; }
 
-    /// <summary>
-    /// One of <see cref="TraceDocument.RequestKind"/>, <see cref="TraceDocument.ViewChangeKind"/>,
-    /// <see cref="TraceDocument.CheckpointKind"/>.
-    /// </summary>
+    /// <inheritdoc cref="TraceDocument.Kind"/>
     public required string Kind { get; init; }
 
     /// <summary>When the trace began, in UTC by the silo's clock, with microsecond precision.</summary>
@@ -66,9 +63,7 @@ public sealed record TraceSummaryDocument
     /// </summary>
     public required long DurationUs { get; init; }
 
-    /// <summary>
-    /// The last view in which the batch was proposed. For a view change this is the new view, and for a checkpoint 0.
-    /// </summary>
+    /// <inheritdoc cref="TraceDocument.View"/>
     public required long View { get; init; }
 
     /// <summary>The sequence number of the batch or checkpoint. 0 for a view change.</summary>

@@ -24,16 +24,10 @@ internal static class CheckpointDiagram
                     .Select(static timeline => timeline.Checkpoints.Own.Content)
             );
         var stableAt = known.Aggregate(0L, static (first, timeline) => DiagramScope.Earlier(first, timeline.StableAt));
-        var diagram = new Diagram(scope)
-        {
-            Id = $"c{sequence}",
-            Kind = TraceDocument.CheckpointKind,
-            View = 0,
-            Sequence = sequence,
-            Title = $"checkpoint at n {sequence}",
-            Digest = DigestStart.Show(agreed),
-            Complete = known.Count(static timeline => timeline.StableAt != 0) >= scope.CompletionQuorum,
-        };
+        var title = $"checkpoint at n {sequence}";
+        var finished = known.Count(static timeline => timeline.StableAt != 0);
+        var head = scope.BeginTrace(TraceDocument.CheckpointKind, $"c{sequence}", title, finished);
+        var diagram = new Diagram(scope, head with { Sequence = sequence, Digest = DigestStart.Show(agreed) });
         for (var from = 0; from < timelines.Length; from++)
         {
             for (var to = 0; to < timelines.Length; to++)

@@ -2,11 +2,9 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
 
-/// <summary>
-/// Builds a message sequence diagram. Its properties are those of <see cref="TraceDocument"/>, and times are in
-/// microseconds since 1970.
-/// </summary>
-internal sealed class Diagram(DiagramScope scope)
+/// <summary>Builds a message sequence diagram. Times are in microseconds since 1970.</summary>
+/// <param name="head">What the diagram is about, from <see cref="DiagramScope.BeginTrace"/>.</param>
+internal sealed class Diagram(DiagramScope scope, TraceDocument head)
 {
     // A diagram shows only the newest events.
     private const int MaxEvents = 64;
@@ -14,30 +12,6 @@ internal sealed class Diagram(DiagramScope scope)
     private readonly List<(int Replica, string Phase, long Began, long Ended)> _phases = [];
 
     public ArrowBuilder Arrows { get; } = new(scope);
-
-    public required string Id { get; init; }
-
-    public required string Kind { get; init; }
-
-    public required long View { get; init; }
-
-    public required long Sequence { get; init; }
-
-    public required string Title { get; init; }
-
-    public int? Primary { get; init; }
-
-    public string? Digest { get; init; }
-
-    public int? Requests { get; init; }
-
-    public string? Client { get; init; }
-
-    public string? Operation { get; init; }
-
-    public string? TraceId { get; init; }
-
-    public required bool Complete { get; init; }
 
     /// <summary>Adds a phase of a replica. Adds nothing if the phase did not begin.</summary>
     public void AddPhase(int replica, string phase, long began, long ended)
@@ -50,26 +24,10 @@ internal sealed class Diagram(DiagramScope scope)
     public TraceDocument ToDocument(ReadOnlySpan<RecordedEvent> events)
     {
         var (start, end) = Span();
-        return new()
+        return head with
         {
-            Id = Id,
-            Kind = Kind,
-            Title = Title,
             Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
             DurationUs = end - start,
-            Replicas = scope.Cluster.Replicas,
-            Tolerated = scope.Cluster.MaxFaulty,
-            Quorum = scope.Cluster.Quorum,
-            Hosted = scope.Hosted.ToIndexes(),
-            View = View,
-            Primary = Primary,
-            Sequence = Sequence,
-            Digest = Digest,
-            Requests = Requests,
-            Client = Client,
-            Operation = Operation,
-            TraceId = TraceId,
-            Complete = Complete,
             Messages =
             [
                 .. Arrows
@@ -97,21 +55,21 @@ internal sealed class Diagram(DiagramScope scope)
         var (start, end) = Span();
         return new()
         {
-            Id = Id,
-            Kind = Kind,
+            Id = head.Id,
+            Kind = head.Kind,
             Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
             DurationUs = end - start,
-            View = View,
-            Sequence = Sequence,
-            Requests = Requests,
-            Client = Client,
-            Operation = Operation,
+            View = head.View,
+            Sequence = head.Sequence,
+            Requests = head.Requests,
+            Client = head.Client,
+            Operation = head.Operation,
             Anomalies = Arrows.All.Count(static arrow =>
                 arrow.Mark is TraceMessageDocument.Missing or TraceMessageDocument.Lying
             ),
             HasLies = Arrows.All.Any(static arrow => arrow.Mark == TraceMessageDocument.Lying),
-            Complete = Complete,
-            Title = Title,
+            Complete = head.Complete,
+            Title = head.Title,
         };
     }
 
@@ -157,14 +115,15 @@ internal sealed class Diagram(DiagramScope scope)
     private bool IsAboutThis(in RecordedEvent what) =>
         what.Kind switch
         {
-            EventKind.Accused => Sequence != 0 && what.Sequence == Sequence,
+            EventKind.Accused => head.Sequence != 0 && what.Sequence == head.Sequence,
             EventKind.NotAgreed
             or EventKind.NotFinished
             or EventKind.OutcomesDiffer
             or EventKind.Outvoted
-            or EventKind.CallAbandoned => Kind == TraceDocument.RequestKind && what.Sequence == Sequence,
-            EventKind.ViewEntered or EventKind.Rotated => Kind == TraceDocument.ViewChangeKind && what.View == View,
-            EventKind.CheckpointStable => Kind == TraceDocument.CheckpointKind && what.Sequence == Sequence,
+            or EventKind.CallAbandoned => head.Kind == TraceDocument.RequestKind && what.Sequence == head.Sequence,
+            EventKind.ViewEntered or EventKind.Rotated => head.Kind == TraceDocument.ViewChangeKind
+                && what.View == head.View,
+            EventKind.CheckpointStable => head.Kind == TraceDocument.CheckpointKind && what.Sequence == head.Sequence,
             _ => false,
         };
 

@@ -74,23 +74,25 @@ internal sealed class SlotDiagram
     {
         var client = Batch is { Requests: > 0 } ? Batch.First.Id.Client.ToString()[..8] : null;
         var operation = Batch is { Requests: > 0 } ? NameOf(Batch.Operation) : null;
-        var diagram = new Diagram(_scope)
-        {
-            Id = $"n{sequence}",
-            Kind = TraceDocument.RequestKind,
-            View = _view.Number,
-            Sequence = sequence,
-            Title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client, operation)}{Failure}",
-            Primary = _primary,
-            Digest = DigestStart.Show(_agreed),
-            Requests = Batch?.Requests,
-            Client = client,
-            Operation = operation,
-            TraceId = _known
-                .Select(static slot => slot.TraceId?.ToString())
-                .FirstOrDefault(static id => id is not null),
-            Complete = _known.Count(static slot => slot.ExecutedAt != 0) >= _scope.CompletionQuorum,
-        };
+        var title = $"n {sequence} in view {_view.Number}: {DescribeBatch(client, operation)}{Failure}";
+        var finished = _known.Count(static slot => slot.ExecutedAt != 0);
+        var head = _scope.BeginTrace(TraceDocument.RequestKind, $"n{sequence}", title, finished);
+        var diagram = new Diagram(
+            _scope,
+            head with
+            {
+                View = _view.Number,
+                Sequence = sequence,
+                Primary = _primary,
+                Digest = DigestStart.Show(_agreed),
+                Requests = Batch?.Requests,
+                Client = client,
+                Operation = operation,
+                TraceId = _known
+                    .Select(static slot => slot.TraceId?.ToString())
+                    .FirstOrDefault(static id => id is not null),
+            }
+        );
         AddRequests(diagram.Arrows);
         AddEarlierEquivocations(diagram.Arrows);
         for (var to = 0; to < _slots.Length; to++)

@@ -14,16 +14,10 @@ internal static class ViewChangeDiagram
     {
         var known = timelines.OfType<ViewTimeline>().ToArray();
         var primary = scope.Cluster.PrimaryOf(view).Index;
-        var diagram = new Diagram(scope)
-        {
-            Id = $"v{view.Number}",
-            Kind = TraceDocument.ViewChangeKind,
-            View = view.Number,
-            Sequence = 0,
-            Title = TitleOf(scope.Cluster, view, known),
-            Primary = primary,
-            Complete = known.Count(static timeline => timeline.EnteredAt != 0) >= scope.CompletionQuorum,
-        };
+        var title = TitleOf(scope.Cluster, view, known);
+        var finished = known.Count(static timeline => timeline.EnteredAt != 0);
+        var head = scope.BeginTrace(TraceDocument.ViewChangeKind, $"v{view.Number}", title, finished);
+        var diagram = new Diagram(scope, head with { View = view.Number, Primary = primary });
         var enteredAt = known.Aggregate(0L, static (first, timeline) =>
             DiagramScope.Earlier(first, timeline.EnteredAt)
         );

@@ -83,7 +83,10 @@ public sealed class EventTests : IDisposable
 
         var diagram = ViewChangeDiagram.Draw(new(new(4), ReplicaSet.FirstN(4), 30, []), new(7), timelines);
 
-        Assert.Equal("change to view 7, led by replica 3: replica 1 was caught equivocating", diagram.Title);
+        Assert.Equal(
+            "change to view 7, led by replica 3: replica 1 was caught equivocating",
+            diagram.ToSummary().Title
+        );
     }
 
     private ReplicaEvents EventsOf(int replica) => _replica.History.EventsOf(new(replica))!;
