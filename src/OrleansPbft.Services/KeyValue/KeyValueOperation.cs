@@ -49,9 +49,7 @@ public static class KeyValueOperation
     /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/> or
     /// <see cref="KeyValueOutcome.VersionMismatch"/>.
     /// </returns>
-    /// <exception cref="ArgumentException">
-    /// The key is null, or longer than the 65,535 bytes that the format can hold.
-    /// </exception>
+    /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Put(string key, ReadOnlySpan<byte> value, long? ifVersion = null)
     {
         var operation = Start(PutCode, key, ConditionBytes + sizeof(uint) + value.Length, out var rest);
@@ -68,9 +66,7 @@ public static class KeyValueOperation
     /// The operation, whose outcome is <see cref="KeyValueOutcome.Deleted"/>, <see cref="KeyValueOutcome.NotFound"/> or
     /// <see cref="KeyValueOutcome.VersionMismatch"/>.
     /// </returns>
-    /// <exception cref="ArgumentException">
-    /// The key is null, or longer than the 65,535 bytes that the format can hold.
-    /// </exception>
+    /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Delete(string key, long? ifVersion = null)
     {
         var operation = Start(DeleteCode, key, ConditionBytes, out var rest);
@@ -87,9 +83,7 @@ public static class KeyValueOperation
     /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/>, <see cref="KeyValueOutcome.NotANumber"/>
     /// or <see cref="KeyValueOutcome.Overflow"/>.
     /// </returns>
-    /// <exception cref="ArgumentException">
-    /// The key is null, or longer than the 65,535 bytes that the format can hold.
-    /// </exception>
+    /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Increment(string key, long by = 1)
     {
         var operation = Start(IncrementCode, key, sizeof(long), out var rest);
