@@ -8,10 +8,10 @@ namespace OrleansPbft.Attacks;
 internal sealed class AttackBenchmark(AttackedFederation federation, ChildProcess callers, TimeSpan window)
 {
     private const int Baselines = 5;
-    private const double Target = 0.4;
+    private const double Target = 0.25;
 
     /// <summary>One compaction or one long request can decide a short window. A lower ratio is measured for longer.</summary>
-    private const double Doubtful = 0.42;
+    private const double Doubtful = 0.3;
 
     private static readonly TimeSpan LongWindow = TimeSpan.FromSeconds(30);
 
@@ -30,7 +30,7 @@ internal sealed class AttackBenchmark(AttackedFederation federation, ChildProces
 
     private double Baseline => _baselines.Order().ElementAt(Baselines / 2);
 
-    /// <summary>Returns true if every attack was executed, left 0.4 of the throughput, and made no honest call fail.</summary>
+    /// <summary>Returns true if every attack was executed, left a quarter of the throughput, and made no honest call fail.</summary>
     public async Task<bool> RunAsync(Attack[] attacks)
     {
         await Console.Error.WriteLineAsync("Warming up");

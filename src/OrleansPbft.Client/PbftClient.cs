@@ -58,9 +58,9 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _keyPair = keyPair;
         _route = follower.Current;
         _context = new(_route, keyPair, options, new(time ?? TimeProvider.System));
-        var recent = new RecentCalls();
-        _requests = new(_context, recent);
-        _reads = new(_context, recent);
+        var slowUsers = new SlowUsers();
+        _requests = new(_context, slowUsers);
+        _reads = new(_context, slowUsers);
         _polls = new(_context);
         _receipts = new(this, () => _context, follower.Sources);
         follower.Add(Enter);

@@ -51,24 +51,21 @@ internal static class TimeLimits
     /// <summary>How much of a replica's time an idle client or peer may use at once for its requests.</summary>
     public static readonly TimeSpan RequestBurst = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How much a client may use at once for long calls, so that an occasional report throttles nobody.</summary>
-    public static readonly TimeSpan LongCallBurst = TrialSlice;
-
     /// <summary>A busy client asks again within this time after an answer.</summary>
     public static readonly TimeSpan ThinkTime = TimeSpan.FromMilliseconds(10);
 
     /// <summary>How much of a replica's time an idle peer may use at once for its other messages.</summary>
     public static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The longest wait that one charge causes for a client, unless the work itself took longer.</summary>
+    /// <summary>The longest wait for a client after its last charge.</summary>
     public static readonly TimeSpan ClientThrottle = TimeSpan.FromSeconds(5);
 
-    /// <summary>The same for a peer.</summary>
+    /// <summary>The longest wait that one charge causes for a peer, unless the work itself took longer.</summary>
     public static readonly TimeSpan PeerThrottle = 2 * ClientThrottle;
 
     /// <summary>
-    /// The waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
-    /// party could submit many costly requests before the first is charged, and wait only once for all of them.
+    /// A peer's waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
+    /// peer could submit many costly requests before the first is charged, and wait only once for all of them.
     /// </summary>
     public const int MaxThrottles = 4;
 
@@ -105,13 +102,8 @@ internal static class TimeLimits
         Invariant.RequireAbove(BatchBehindRead, ReadSlice + WatchdogTick, "one pause abandons no quick read");
         Invariant.RequireAbove(BatchBehindRead, 2 * Turn, "a read of short calls ends before it is abandoned");
         Invariant.RequireAbove(Turn, LongCall, "a turn has room for several short calls");
-        Invariant.RequireAbove(RequestBurst, LongCall, "one short call puts no client in debt");
+        Invariant.RequireAbove(RequestBurst, LongCall, "one short call throttles no client");
         Invariant.RequireAbove(HangGrace, 2 * WatchdogTick, "one pause does not make a slow call hang");
-        Invariant.RequireAtLeast(
-            MaxThrottles * ClientThrottle,
-            LongestJob,
-            "a client can wait as long as its job took"
-        );
         Invariant.RequireAbove(
             Client,
             ClientThrottle + BatchBehindRead + WatchdogTick + LongestJob,

@@ -13,6 +13,7 @@ internal sealed class CallQueue<TCall>(
     Lock gate,
     DeadlineTimer timer,
     SlowUsers slowUsers,
+    bool isRead,
     Action onResumed
 )
     where TCall : QueuedCall
@@ -51,7 +52,7 @@ internal sealed class CallQueue<TCall>(
 
     public void Add(TCall call)
     {
-        slowUsers.OnCalled(call);
+        slowUsers.OnCalled(call, isRead);
         if (IsPaused)
             _returned++;
         _calls.Add(call.User, call.Node = new(call));
@@ -63,7 +64,7 @@ internal sealed class CallQueue<TCall>(
         for (var left = _calls.Parties; left > 0; left--)
         {
             var user = _calls.Next.Party;
-            var due = slowUsers.IsIsolated(user, now) ? slowUsers.NextTurnOf(user) : now;
+            var due = slowUsers.PausedUntil(user, now) ?? now;
             if (due <= now)
                 return true;
             timer.FireBy(due, now);
@@ -95,9 +96,7 @@ internal sealed class CallQueue<TCall>(
     public TCall[] Take(Instant now, out bool isShared)
     {
         var first = (TCall)_calls.Next.Item;
-        var isIsolated = slowUsers.IsIsolated(first.User, now);
-        if (isIsolated)
-            slowUsers.OnIsolated(first);
+        var isIsolated = slowUsers.PausedUntil(first.User, now) is not null;
         isShared = MayShare(first);
         TCall[] taken = isShared && !isIsolated && Count > 1 ? Gather(first, now) : [first];
         foreach (var call in taken)
@@ -113,7 +112,7 @@ internal sealed class CallQueue<TCall>(
     /// <summary>Notes that the replicas took too long for these calls, so that later requests are smaller.</summary>
     public void OnTimedOut(TCall[] calls)
     {
-        slowUsers.OnEnded(calls, isCut: true, hasFailed: false, context().Now);
+        slowUsers.OnEnded(calls, isRead, isCut: true, hasFailed: false, context().Now);
         if (calls.Length > 1)
             _maxShared = Math.Min(_maxShared, calls.Length / 2);
     }
@@ -137,7 +136,7 @@ internal sealed class CallQueue<TCall>(
         var hasFailed = outcome.Results.Any(static result =>
             result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
         );
-        slowUsers.OnEnded(new(calls, 0, ran), isCut: ran < calls.Length, hasFailed, context().Now);
+        slowUsers.OnEnded(new(calls, 0, ran), isRead, isCut: ran < calls.Length, hasFailed, context().Now);
         if (!MayShare(calls[0]))
             return;
         Requeue(calls); // skips the calls that have ended
@@ -155,7 +154,7 @@ internal sealed class CallQueue<TCall>(
     {
         List<TCall> gathered = [];
         var bytes = 0L;
-        foreach (var call in _calls.InTurns(user => !slowUsers.IsIsolated(user, now)))
+        foreach (var call in _calls.InTurns(user => slowUsers.PausedUntil(user, now) is null))
         {
             if (!MayJoin(call, first))
                 continue;

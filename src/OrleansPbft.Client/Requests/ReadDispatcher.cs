@@ -37,12 +37,12 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     private int _queries; // the number of queries that are queued or in flight
     private bool _isDisposed;
 
-    public ReadDispatcher(ClientContext context, RecentCalls recent)
+    public ReadDispatcher(ClientContext context, SlowUsers slowUsers)
     {
         _context = context;
         _rotation = new(context.Cluster.All, context.Cluster.WeakQuorum);
         _timer = new(context.Time, OnTimer);
-        _queue = new(() => _context, _gate, _timer, new(recent, isRead: true), StartReads);
+        _queue = new(() => _context, _gate, _timer, slowUsers, isRead: true, StartReads);
         context.Mailbox.Add(this);
     }
 

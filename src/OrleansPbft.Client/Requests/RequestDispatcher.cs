@@ -29,7 +29,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private (ClientContext? Context, SessionId Session) _routed; // the last session that all replicas were told of
     private bool _isDisposed;
 
-    public RequestDispatcher(ClientContext context, RecentCalls recent)
+    public RequestDispatcher(ClientContext context, SlowUsers slowUsers)
     {
         _context = context;
         _sessionOptions = new()
@@ -40,7 +40,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
         _timer = new(context.Time, OnTimer);
-        _queue = new(() => _context, _gate, _timer, new(recent, isRead: false), OnResumed);
+        _queue = new(() => _context, _gate, _timer, slowUsers, isRead: false, OnResumed);
         _errors = new(() => _context);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
         ClientMetrics.Publish();

@@ -255,13 +255,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (_queue.Ready == 0 && _outstanding.Count == 0)
         {
             // All waiting requests belong to clients that are paused for using too much of the replica's time. If the
-            // cluster stays idle, end their pause early: backups that see requests wait while nothing is executed would
+            // cluster stays idle, propose an empty batch: backups that see requests wait while nothing is executed would
             // suspect this primary.
             var idleSince = Instant.Max(_executedAt, _viewBeganAt);
-            if (!IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), output))
-                return false;
-            _queue.ResumeAll();
-            return true;
+            return IsDue(Instant.Min(_queue.PausedUntil, idleSince.Plus(_options.RequestTimeout / 4)), output);
         }
 
         // Every waiting client is paused or already has as many requests in flight as it may (RequestQueue.Share). No

@@ -75,12 +75,6 @@ internal sealed class RequestQueue
             (queue.PausedUntil, queue.MaxInFlight) = (until, 1);
     }
 
-    public void ResumeAll()
-    {
-        foreach (var queue in _byClient.Values)
-            queue.PausedUntil = null;
-    }
-
     /// <summary>
     /// Adds a request at the end of its session's queue. With <paramref name="goesFirst"/>, the request goes before all
     /// other requests of its client.

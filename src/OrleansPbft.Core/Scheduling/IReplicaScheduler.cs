@@ -25,9 +25,8 @@ internal interface IReplicaScheduler
     /// <summary>Returns true while a client has exceeded its share of the time.</summary>
     bool IsThrottled(ClientId client) => false;
 
-    /// <summary>Describes the agreed outcomes of the request that is being executed.</summary>
-    /// <param name="hasFailed">True if one of its calls has no agreed outcome, and has ended the batch.</param>
-    void OnApplying(int outcomeBytes, bool hasFailed) { }
+    /// <summary>Gives the size of the agreed outcomes of the request that is being executed.</summary>
+    void OnApplying(int outcomeBytes) { }
 
     /// <summary>Returns false if the next batch must wait for a later step, because messages need to leave first.</summary>
     bool TryBeginBatch();

@@ -575,10 +575,7 @@ internal sealed class ReplicatedState
                 using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
                 var end = context.Position + request.Operations.Length;
                 if (agreed is not null && Endorsed.Includes(request))
-                    scheduler.OnApplying(
-                        agreed.SumBytes(context.Position, end),
-                        agreed.FailsNext && agreed.Outcomes.Length < end
-                    );
+                    scheduler.OnApplying(agreed.SumBytes(context.Position, end));
                 reply = RequestAdmission.ReplyOf(request, Execute(batch, request, context, calls), view, self);
             }
 

@@ -3,33 +3,27 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Decides which clients must let their turns pass, in all queues of a replica (ADR 0081). Thread-safe.</summary>
-/// <remarks>
-/// <para><b>Busy organisations share the time, and the busy keys of each share its part</b> (<see cref="ShareGroup"/>).
-/// So nothing that an organisation does with its keys changes what the others get.</para>
-/// <para><b>Long calls and floods have fixed shares beside any other caller</b>, because they delay even a light client.
-/// Only their senders ever wait for an idle replica.</para>
-/// </remarks>
+/// <summary>
+/// Shares a replica's time among the organisations, and each organisation's part among its keys (ADR 0081). The client
+/// port, the inbox, the reads and the leader serve clients in turns, and skip those that this class throttles.
+/// Thread-safe.
+/// </summary>
 /// <param name="organisationOf">See <see cref="ReplicatedState.OrganisationOf"/>. By default each client is its own.</param>
 internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? organisationOf = null)
 {
     /// <summary>
     /// Scheduled work counts this many times, because the client whose calls schedule that work has its own share too.
     /// </summary>
-    private const int ScheduledWeight = 3;
+    private const int ScheduledCostFactor = 3;
 
     private const int MaxDescribed = 16;
     private const int MinPruned = 4096;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<ClientId, ClientAccount> _accounts = [];
-    private readonly Dictionary<ClientId, ShareGroup> _organisations = [];
-    private ShareGroup _all = new();
-    private ClientAccount _scheduled = new(client: default, organisation: new());
-    private TimeSpan _stalled;
-    private Instant _listensUntil = Instant.Never;
-    private TimeSpan _idle; // before _idleSince
-    private Instant? _idleSince; // on the listening clock
+    private readonly Dictionary<ClientId, Key> _keys = [];
+    private readonly Dictionary<ClientId, StartTimeFairQueue> _organisations = [];
+    private StartTimeFairQueue _root = new();
+    private Flow _scheduledWork = new();
     private int _pruneAt = MinPruned;
 
     /// <summary>How long a silo should wait before it polls for scheduled work; zero or less if it need not.</summary>
@@ -39,7 +33,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         {
             var now = clock.Now;
             lock (_gate)
-                return Throttle(_scheduled, now).Since(now);
+                return _root.ThrottledUntil(_scheduledWork, now).Since(now);
         }
     }
 
@@ -47,106 +41,75 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     public Instant ThrottledUntil(ClientId client)
     {
         lock (_gate)
-            return _accounts.TryGetValue(client, out var account) ? Throttle(account, clock.Now) : default;
+            return _keys.TryGetValue(client, out var key) ? ThrottledUntil(key, clock.Now) : default;
     }
 
-    /// <summary>Notes that a caller waits for a request or a read. Do not report background operations.</summary>
-    /// <param name="age">For how long the client has already waited at other replicas.</param>
-    public void OnAsked(RequestId id, bool isRead, TimeSpan age = default)
-    {
-        lock (_gate)
-        {
-            var account = AccountOf(id.Client);
-            account.Demand.OnAsked(id, isRead, age, TimeAt(clock.Now));
-            account.Organisation.TrackCaller(account);
-            _all.TrackCaller(account.Organisation);
-        }
-    }
-
-    /// <param name="now">Equal for answers that leave together.</param>
-    public void OnAnswered(RequestId id, Instant now)
-    {
-        lock (_gate)
-        {
-            if (!_accounts.TryGetValue(id.Client, out var account))
-                return;
-            var time = TimeAt(now);
-            account.Demand.OnAnswered(id, time);
-            if (!account.IsBusy(time))
-                return;
-            account.Organisation.TrackBusy(account, time);
-            _all.TrackBusy(account.Organisation, time);
-        }
-    }
-
-    /// <summary>Notes whether the replica has neither a job nor a batch under way from now on.</summary>
-    public void SetIdle(bool isIdle)
-    {
-        lock (_gate)
-        {
-            var time = TimeAt(clock.Now);
-            (_idle, _idleSince) = (time.Idle, isIdle ? time.Listening : null);
-        }
-    }
-
-    /// <summary>Notes that the replica could not receive for a time, which therefore makes no client seem slow.</summary>
-    public void OnStalled(TimeSpan duration)
-    {
-        lock (_gate)
-            _stalled += clock.Now < _listensUntil ? duration : TimeSpan.Zero;
-    }
-
-    /// <summary>
-    /// Notes whether the replica, as a backup, now begins to wait for a batch. Requests queue up unseen at the primary
-    /// meanwhile, so only the beginning of a long wait makes their clients seem slow.
-    /// </summary>
-    public void OnNextBatch(bool isAwaited)
-    {
-        lock (_gate)
-        {
-            var now = clock.Now;
-            _stalled += now.Since(Instant.Min(now, _listensUntil));
-            _listensUntil = isAwaited ? now.Plus(TimeLimits.LongCall) : Instant.Never;
-        }
-    }
-
-    /// <summary>Charges a client for work that has just ended.</summary>
-    /// <returns>How long the client must wait now; zero or less if it need not.</returns>
-    public TimeSpan Charge(ClientId client, in ClientCost cost)
+    /// <inheritdoc cref="Flow.OnArrived"/>
+    public void OnArrived(ClientId client, int calls = 1)
     {
         var now = clock.Now;
         lock (_gate)
         {
-            var account = AccountOf(client);
-            Charge(account, cost, weight: 1, TimeAt(now));
-            return Throttle(account, now).Since(now);
+            var key = KeyOf(client);
+            key.Organisation.OnArrived(key, now, calls);
+            _root.OnArrived(key.Organisation, now, calls);
+        }
+    }
+
+    /// <inheritdoc cref="Flow.OnAnswered"/>
+    public void OnAnswered(ClientId client, Instant now)
+    {
+        lock (_gate)
+        {
+            if (!_keys.TryGetValue(client, out var key))
+                return;
+            key.OnAnswered(now);
+            key.Organisation.OnAnswered(now);
+        }
+    }
+
+    /// <summary>Charges a client for work that has just ended.</summary>
+    /// <param name="surcharge">The additional cost that the work causes later, or at other replicas.</param>
+    /// <returns>How long the client must wait now; zero or less if it need not.</returns>
+    public TimeSpan Charge(ClientId client, TimeSpan took, TimeSpan surcharge = default)
+    {
+        var now = clock.Now;
+        lock (_gate)
+        {
+            var key = KeyOf(client);
+            _root.Charge(key.Organisation, took, took + surcharge, now);
+
+            // The least share of a key is a part of the clock's time, of which its organisation may have only half.
+            var factor = _root.IsContended(key.Organisation, now) ? 2 : 1;
+            key.Organisation.Charge(key, took, factor * (took + surcharge), now);
+            return ThrottledUntil(key, now).Since(now);
         }
     }
 
     /// <summary>
     /// Charges for a poll, which is a request that a silo sends as a client to make the replicas run the due scheduled
-    /// work. That work has its own account, because the polling client has not caused it.
+    /// work. That work is a flow of its own, because the polling client has not caused it.
     /// </summary>
     /// <returns>True if the poll came before <see cref="ScheduledWorkDelay"/> had passed. Its sender must then pay too.</returns>
-    public bool ChargeScheduledWork(in ClientCost cost)
+    public bool ChargeScheduledWork(TimeSpan took, TimeSpan surcharge = default)
     {
         var now = clock.Now;
         lock (_gate)
         {
-            var isEarly = Throttle(_scheduled, now) > now;
-            Charge(_scheduled, cost, ScheduledWeight, TimeAt(now));
+            var isEarly = _root.ThrottledUntil(_scheduledWork, now) > now;
+            _root.Charge(_scheduledWork, took, ScheduledCostFactor * (took + surcharge), now);
             return isEarly;
         }
     }
 
-    /// <summary>Forgets all clients and their debts, so that a benchmark need not wait for those between two attacks.</summary>
+    /// <summary>Forgets all clients, so that in a benchmark no attack is throttled for the previous one.</summary>
     public void Clear()
     {
         lock (_gate)
         {
-            _accounts.Clear();
+            _keys.Clear();
             _organisations.Clear();
-            (_all, _scheduled) = (new(), new(client: default, organisation: new()));
+            (_root, _scheduledWork) = (new(), new());
         }
     }
 
@@ -157,85 +120,80 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         lock (_gate)
             return
             [
-                .. _accounts
-                    .Values.Select(account => account.Describe(now))
-                    .OfType<ThrottleDocument>()
-                    .OrderByDescending(static throttle => throttle.Seconds)
-                    .Take(MaxDescribed),
+                .. _keys
+                    .Where(pair => pair.Value.IsReported(now))
+                    .OrderByDescending(static pair => pair.Value.Waited)
+                    .Take(MaxDescribed)
+                    .Select(static pair => new ThrottleDocument
+                    {
+                        Client = pair.Key.ToString(),
+                        Seconds = pair.Value.Waited.TotalSeconds,
+                    }),
             ];
     }
 
-    private ShareTime TimeAt(Instant now)
+    private Instant ThrottledUntil(Key key, Instant now)
     {
-        var listening = Instant.Min(now, _listensUntil).Plus(-_stalled);
-        return new(now, listening, _idle + listening.Since(_idleSince ?? listening));
-    }
-
-    private void Charge(ClientAccount account, in ClientCost cost, int weight, in ShareTime time)
-    {
-        var (organisation, now) = (account.Organisation, time.Now);
-        if (!cost.IsOfMessage)
-            account.Demand.OnServed(cost.Time, time);
-        var hasHalf = _all.TryCharge(organisation, cost, weight, time);
-        organisation.TryCharge(account, cost, hasHalf ? 2 * weight : weight, time);
-
-        var lately = cost.Time + TimeLimits.ClientActivity; // a caller may have been waiting for this work
-        var delaysOthers = _all.HasCaller(except: organisation, lately, time);
-        if (!delaysOthers && !organisation.HasCaller(except: account, lately, time))
-            return;
-        if (cost.IsOfMessage)
-            account.Messages.Charge(now, cost.Time, ShareGroup.Fraction, cost.Surcharge);
-        if (cost.LongCalls <= TimeSpan.Zero)
-            return;
-        account.LongCalls.Charge(now, cost.LongCalls, ShareGroup.Fraction, (weight - 1) * cost.LongCalls);
-        if (delaysOthers)
-            organisation.LongCalls.Charge(now, cost.LongCalls, ShareGroup.Fraction);
-        account.LongCallsPaidAt = Instant.Max(account.LongCalls.ThrottledUntil, organisation.LongCalls.ThrottledUntil);
-    }
-
-    private Instant Throttle(ClientAccount account, Instant now)
-    {
-        var (organisation, time) = (account.Organisation, TimeAt(now));
-        var yieldsUntil = Instant.Max(_all.YieldsUntil(organisation, time), organisation.YieldsUntil(account, time));
-        var until = Instant.Max(account.BlockedUntil, yieldsUntil);
-        if (until <= now)
-            return default;
-        if (account.IsBusy(time))
-            account.Demand.OnThrottled(until.Since(now), time);
-        account.OnThrottled(now, until);
+        var until = Instant.Max(_root.ThrottledUntil(key.Organisation, now), key.Organisation.ThrottledUntil(key, now));
+        if (until > now)
+            key.OnThrottled(now, until);
         return until;
     }
 
-    private ClientAccount AccountOf(ClientId client)
+    private Key KeyOf(ClientId client)
     {
-        if (_accounts.TryGetValue(client, out var account))
-            return account;
-        if (_accounts.Count >= _pruneAt)
+        if (_keys.TryGetValue(client, out var key))
+            return key;
+        if (_keys.Count >= _pruneAt)
             Prune(clock.Now);
         var id = organisationOf?.Invoke(client) ?? client;
-        return _accounts[client] = new(client, _organisations.GetValueOrDefault(id) ?? (_organisations[id] = new()));
+        return _keys[client] = new(_organisations.GetValueOrDefault(id) ?? (_organisations[id] = new()));
     }
 
-    /// <summary>Few accounts remain, because a debt takes at least <see cref="TimeLimits.RequestBurst"/> of the time.</summary>
     private void Prune(Instant now)
     {
-        HashSet<ShareGroup> used = [];
-        foreach (var (client, account) in _accounts)
+        HashSet<StartTimeFairQueue> used = [];
+        foreach (var (client, key) in _keys)
         {
-            var organisation = account.Organisation;
-            var owes = account.BlockedUntil > now || organisation.IsInDebt(account, now);
-            if (owes || (_all.Tracks(organisation) && organisation.Tracks(account)))
-                used.Add(organisation);
+            if (key.Organisation.MayForget(key, now))
+                _keys.Remove(client);
             else
-                _accounts.Remove(client);
+                used.Add(key.Organisation);
         }
 
         foreach (var (id, organisation) in _organisations)
         {
-            if (!used.Contains(organisation) && !_all.IsInDebt(organisation, now))
+            if (!used.Contains(organisation) && _root.MayForget(organisation, now))
                 _organisations.Remove(id);
         }
 
-        _pruneAt = _accounts.Count + MinPruned;
+        _pruneAt = _keys.Count + MinPruned;
+    }
+
+    /// <summary>A client's flow, and for how long it was throttled.</summary>
+    private sealed class Key(StartTimeFairQueue organisation) : Flow
+    {
+        /// <summary>Waits with shorter gaps between them are reported as one.</summary>
+        private static readonly TimeSpan ReportedFor = TimeSpan.FromSeconds(10);
+
+        private static readonly TimeSpan MinReported = TimeSpan.FromSeconds(1);
+
+        private Instant _waitEnds;
+
+        public StartTimeFairQueue Organisation => organisation;
+
+        public TimeSpan Waited { get; private set; }
+
+        public bool IsReported(Instant now) => Waited >= MinReported && now.Since(_waitEnds) <= ReportedFor;
+
+        public void OnThrottled(Instant now, Instant until)
+        {
+            if (until <= _waitEnds)
+                return;
+            if (now.Since(_waitEnds) > ReportedFor)
+                Waited = TimeSpan.Zero;
+            Waited += until.Since(Instant.Max(now, _waitEnds));
+            _waitEnds = until;
+        }
     }
 }

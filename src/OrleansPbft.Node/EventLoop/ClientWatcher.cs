@@ -8,25 +8,15 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal sealed class ClientWatcher(Replica replica, ClientShares shares)
 {
-    /// <summary>
-    /// Each call of a message excuses this much of its client's silence. Calls pile up while a client waits where this
-    /// replica cannot see it: at the primary, or for the answers of slower replicas.
-    /// </summary>
-    private static readonly TimeSpan AgePerCall = TimeSpan.FromMilliseconds(2);
-
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
-    private SequenceNumber? _awaited;
-
-    /// <summary>True if the replica had neither a job nor a batch under way after its last iteration.</summary>
-    public bool IsIdle { get; private set; }
 
     public void OnStepping(in Input input)
     {
         if (input.Kind == InputKind.Request)
-            OnAsked(input.Request.Id, input.Request.Operations.AsSpan(), isRead: false);
+            OnArrived(input.Request.Id.Client, input.Request.Operations.AsSpan());
         else if (input.Kind == InputKind.Read && input.Read.WaitedFor is null)
-            OnAsked(ReadJob.IdOf(input.Read), input.Read.Operations.AsSpan(), isRead: true);
+            OnArrived(input.Read.Client, input.Read.Operations.AsSpan());
     }
 
     /// <summary>A backup first sees most requests in batches. Any peer can send those, so only accepted ones count.</summary>
@@ -41,21 +31,9 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     public void OnPerformed(Instant now, in Effect effect)
     {
         if (effect.Kind == EffectKind.Reply && effect.ReplyMessage.Status != ReplyStatus.NotPrimary)
-            shares.OnAnswered(effect.ReplyMessage.Request, now);
+            shares.OnAnswered(effect.ReplyMessage.Request.Client, now);
         else if (effect.Kind == EffectKind.AnswerRead)
-            shares.OnAnswered(new(effect.ReadReplyMessage.Client, default, effect.ReadReplyMessage.Number), now);
-    }
-
-    public void OnIterationEnded(bool isPrimary)
-    {
-        var next = replica.LastExecuted.Next;
-        var hasBatch = replica.FindAccepted(next) is not null;
-        SequenceNumber? awaited = hasBatch && !isPrimary ? next : null;
-        if (awaited != _awaited)
-            shares.OnNextBatch((_awaited = awaited) is not null);
-        var isIdle = !hasBatch && ((IReplicaState)replica).RunningJob is null;
-        if (isIdle != IsIdle)
-            shares.SetIdle(IsIdle = isIdle);
+            shares.OnAnswered(effect.ReadReplyMessage.Client, now);
     }
 
     /// <summary>Begins, renews and shortens the pauses of clients, before the leader's round at the same time.</summary>
@@ -81,12 +59,16 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
         if (!ReferenceEquals(replica.FindAccepted(sequence), batch))
             return;
         foreach (var request in batch.Requests)
-            OnAsked(request.Id, request.Operations.AsSpan(), isRead: false);
+            OnArrived(request.Id.Client, request.Operations.AsSpan());
     }
 
-    private void OnAsked(RequestId id, ReadOnlySpan<ReadOnlyMemory<byte>> operations, bool isRead)
+    /// <summary>Reports a message unless no caller waits for it, as for a probe or for the reads of subscribers.</summary>
+    private void OnArrived(ClientId client, ReadOnlySpan<ReadOnlyMemory<byte>> operations)
     {
-        if (operations is not [var first, ..] || !replica.IsBackground(first))
-            shares.OnAsked(id, isRead, age: operations.Length * AgePerCall);
+        var calls = 0;
+        foreach (var operation in operations)
+            calls += replica.IsBackground(operation) ? 0 : 1;
+        if (calls > 0)
+            shares.OnArrived(client, calls);
     }
 }

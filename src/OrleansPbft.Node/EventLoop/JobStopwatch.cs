@@ -2,10 +2,6 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>How long a request or a read has run in a job.</summary>
-/// <param name="LongCalls">The part that single calls of at least <see cref="TimeLimits.LongCall"/> took.</param>
-internal readonly record struct TurnTime(TimeSpan Total, TimeSpan LongCalls);
-
 /// <summary>
 /// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
 /// <see cref="Stop"/>.
@@ -20,9 +16,9 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan
     private const int MinReadCalls = 4;
 
     private readonly Lock _gate = new(); // guards the next six fields, which the job's thread may read without it
-    private Dictionary<RequestId, TurnTime> _times = [];
+    private Dictionary<RequestId, TimeSpan> _times = [];
     private RequestId? _running;
-    private TurnTime _finished; // of the running request's earlier calls
+    private TimeSpan _finished; // of the running request's earlier calls
     private TimeSpan _longest; // of those calls
     private long _callBegan;
     private TimeSpan _pausedBeforeCall;
@@ -40,12 +36,12 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan
     /// does not count, because that call may have met a pause or the compiler.
     /// </remarks>
     public bool IsTurnOver =>
-        (_hasSeveralCallers && IsLong(CallTime))
+        (_hasSeveralCallers && CallTime - (Paused - _pausedBeforeCall) >= TimeLimits.LongCall)
         || (
             isRead
             && _calls >= MinReadCalls
             && int.IsPow2(_calls)
-            && _finished.Total + TimeSpans.Min(TimeSpan.Zero, CallTime - _longest) >= TimeLimits.Turn
+            && _finished + TimeSpans.Min(TimeSpan.Zero, CallTime - _longest) >= TimeLimits.Turn
         );
 
     private TimeSpan CallTime => time.GetElapsedTime(_callBegan);
@@ -74,7 +70,7 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan
     }
 
     /// <summary>Returns the times so far. An abandoned job that is still running cannot change them.</summary>
-    public Dictionary<RequestId, TurnTime> Stop()
+    public Dictionary<RequestId, TimeSpan> Stop()
     {
         lock (_gate)
         {
@@ -88,13 +84,11 @@ internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan
     {
         var now = time.GetTimestamp();
         var took = time.GetElapsedTime(_callBegan, now);
-        _finished = new(_finished.Total + took, _finished.LongCalls + (IsLong(took) ? took : default));
+        _finished += took;
         _longest = TimeSpans.Max(_longest, took);
         _callBegan = now;
         _pausedBeforeCall = Paused;
     }
-
-    private bool IsLong(TimeSpan callTime) => callTime - (Paused - _pausedBeforeCall) >= TimeLimits.LongCall;
 
     private void SwitchTo(RequestId? next)
     {

@@ -41,9 +41,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// </summary>
     private static readonly TimeSpan MaxIteration = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>A longer step keeps the messages of a busy client waiting for so long that it could seem light.</summary>
-    private static readonly TimeSpan MaxUnnoticedStep = TimeLimits.ThinkTime / 4;
-
     private readonly TimeProvider _time = context.Clock.Time;
     private readonly ConcurrentQueue<(Job Job, TimeSpan Took, ExceptionDispatchInfo? Failure)> _ended = new();
 
@@ -53,20 +50,15 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private (Account Account, TimeSpan Cost) _costliest;
     private long _began;
     private int _batches;
-    private bool _isBackup;
 
     private EndedServiceJob? _endedServiceJob; // set by any thread
-    private Dictionary<RequestId, TurnTime> _trialTimes = []; // of the last trial, and not charged yet
+    private Dictionary<RequestId, TimeSpan> _trialTimes = []; // of the last trial, and not charged yet
     private Workload _current;
     private long _switchedAt;
-    private (int Bytes, bool HasFailed) _outcomes; // of the current request
+    private int _outcomeBytes; // of the current request
     private (ClientId Sender, bool IsEarly)? _poll; // the last of the current batch
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
-
-    // A round lasts from the end of the last batch, or of the replica's idleness, to the end of the next batch.
-    private long _roundBegan = context.Clock.Time.GetTimestamp();
-    private TimeSpan _accounted; // the part of the round that belongs to particular requests and reads
 
     // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
     private TimeSpan _overhead;
@@ -88,11 +80,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
 
-    public void BeginIteration(bool wasIdle, bool isPrimary)
+    public void BeginIteration()
     {
-        _isBackup = !isPrimary;
-        if (wasIdle)
-            BeginRound();
         _began = _switchedAt = _time.GetTimestamp();
         _current = default;
         _batches = 0;
@@ -134,7 +123,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (!bill.IsFree)
         {
             if (bill.HasAnsweredRead)
-                ChargeRead(payer.Client, TurnOnLoop(_uncharged), bill.Bytes);
+                ChargeRead(payer.Client, _uncharged, bill.Bytes);
             else
                 shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
@@ -159,8 +148,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     public IterationCost EndIteration(int effects)
     {
         SwitchTo(default);
-        if (_batches > 0)
-            BeginRound();
         foreach (var (account, caused) in _causes)
             shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / Math.Max(1, effects));
         _overhead += _spent[(int)WorkloadKind.Batch] + _spent[(int)WorkloadKind.Checkpoint];
@@ -187,8 +174,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             && workload.Kind is not (WorkloadKind.Request or WorkloadKind.ScheduledWork);
         var kind = endsBatch && TryChargePoll(elapsed) ? WorkloadKind.ScheduledWork : previous.Kind;
         _spent[(int)kind] += elapsed;
-        if (elapsed > MaxUnnoticedStep)
-            shares.Clients.OnStalled(elapsed - MaxUnnoticedStep);
         if (previous.Kind == WorkloadKind.Message)
             _uncharged += elapsed;
         if (previous.Request is { } request)
@@ -203,7 +188,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsDebugged => context.ServiceThread?.IsDebugged == true;
 
-    public void OnApplying(int outcomeBytes, bool hasFailed) => _outcomes = (outcomeBytes, hasFailed);
+    public void OnApplying(int outcomeBytes) => _outcomeBytes = outcomeBytes;
 
     public bool TryBeginBatch() => _batches++ == 0 || (_batches <= context.EnvelopesPerIteration && !IsIterationOver);
 
@@ -270,8 +255,6 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (ended.Job is not ReadJob job)
         {
             _trialTimes = ended.Times;
-            foreach (var took in ended.Times.Values)
-                _accounted += took.Total;
             return;
         }
 
@@ -282,19 +265,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         }
     }
 
-    /// <summary>A clock cannot cut short a request of a built-in service, so a long request counts as one long call.</summary>
-    private static TurnTime TurnOnLoop(TimeSpan took) => new(took, took >= TimeLimits.Turn ? took : TimeSpan.Zero);
-
-    /// <remarks>
-    /// Long reads count twice. All replicas execute an ordered request at the same time, but with reads a client can
-    /// block one replica after another, and each time delay the whole cluster.
-    /// </remarks>
-    private void ChargeRead(ClientId client, TurnTime took, long bytes)
-    {
-        _accounted += took.Total;
-        var excess = TimeSpans.Max(TimeSpan.Zero, took.Total - TimeLimits.ThinkTime);
-        shares.Clients.Charge(client, new(took.Total, excess + TimeShares.CostOfBytes(bytes), took.LongCalls));
-    }
+    private void ChargeRead(ClientId client, TimeSpan took, long bytes) =>
+        shares.Clients.Charge(client, took, TimeShares.CostOfBytes(bytes));
 
     /// <summary>Charges for a request's execution, and for its trial.</summary>
     private void ChargeRequest(Request request, WorkloadKind kind)
@@ -302,27 +274,19 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var client = request.Id.Client;
         NoteCost(Account.Of(client), _requestTime);
         _trialTimes.Remove(request.Id, out var trial);
-        if (_outcomes.HasFailed)
-            trial = trial with { LongCalls = trial.Total };
-        var ordering = TimeShares.CostOfOrdering(request, _outcomes.Bytes);
-        _accounted += _requestTime;
-        var execution = _requestTime + trial.Total;
-        _execution += execution;
-        var cost = new ClientCost(
-            execution + TakeFromRound(execution),
-            SurchargeFor(execution) + ordering,
-            trial.LongCalls + TurnOnLoop(_requestTime).LongCalls
-        );
-        (_requestTime, _outcomes) = (default, default);
+        var took = _requestTime + trial;
+        _execution += took;
+        var surcharge = SurchargeFor(took) + TimeShares.CostOfOrdering(request, _outcomeBytes);
+        (_requestTime, _outcomeBytes) = (default, default);
         if (kind == WorkloadKind.ScheduledWork)
         {
-            _poll = (client, IsEarly: shares.Clients.ChargeScheduledWork(cost));
+            _poll = (client, IsEarly: shares.Clients.ChargeScheduledWork(took, surcharge));
             if (!_poll.Value.IsEarly)
-                cost = new(TimeSpan.Zero, TimeShares.CostOfOrdering(request));
+                (took, surcharge) = (TimeSpan.Zero, TimeShares.CostOfOrdering(request));
         }
 
         _causes.Add((Account.Of(client), Effects: 1)); // the reply
-        if (shares.Clients.Charge(client, cost with { IsOrderedByPeer = _isBackup }) > TimeSpan.Zero)
+        if (shares.Clients.Charge(client, took, surcharge) > TimeSpan.Zero)
             Overdrawn.Add(client);
     }
 
@@ -333,28 +297,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             return false;
         _poll = null;
         _execution += took;
-        var cost = new ClientCost(took, SurchargeFor(took));
-        shares.Clients.ChargeScheduledWork(cost);
-        if (isEarly && shares.Clients.Charge(sender, cost) > TimeSpan.Zero)
+        shares.Clients.ChargeScheduledWork(took, SurchargeFor(took));
+        if (isEarly && shares.Clients.Charge(sender, took, SurchargeFor(took)) > TimeSpan.Zero)
             Overdrawn.Add(sender);
         return true;
-    }
-
-    private void BeginRound() => (_roundBegan, _accounted) = (_time.GetTimestamp(), TimeSpan.Zero);
-
-    /// <summary>Returns a request's part of the time in which its batch has waited for other replicas or for the disk.</summary>
-    /// <remarks>
-    /// That part is at most the request's own time. So it covers slower replicas, and those that try a draft after the
-    /// others, but neither a slow network nor a faulty primary can make a cheap request costly.
-    /// </remarks>
-    private TimeSpan TakeFromRound(TimeSpan execution)
-    {
-        var part = TimeSpans.Min(
-            execution,
-            TimeSpans.Max(TimeSpan.Zero, _time.GetElapsedTime(_roundBegan) - _accounted)
-        );
-        _accounted += part;
-        return part;
     }
 
     /// <remarks>
@@ -370,5 +316,5 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             _costliest = (account, cost);
     }
 
-    private sealed record EndedServiceJob(ServiceJob Job, Dictionary<RequestId, TurnTime> Times);
+    private sealed record EndedServiceJob(ServiceJob Job, Dictionary<RequestId, TimeSpan> Times);
 }

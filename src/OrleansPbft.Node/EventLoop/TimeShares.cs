@@ -112,7 +112,7 @@ internal sealed class TimeShares(ClusterSize cluster, HostClock clock, Func<Clie
                 _requests[account.Peer.Index].Charge(clock.Now, cost, RequestFraction / _faulty);
                 break;
             case AccountKind.Client:
-                Clients.Charge(account.Client, new(cost, IsOfMessage: true));
+                Clients.Charge(account.Client, cost);
                 break;
         }
     }

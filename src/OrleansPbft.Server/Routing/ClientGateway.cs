@@ -35,10 +35,8 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
     /// </remarks>
     /// <inheritdoc/>
     public TimeSpan Charge(ReplicaId replica, ClientId client, TimeSpan cost) =>
-        (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(
-            client,
-            new(cost, Surcharge: cost, IsOfMessage: true)
-        ) ?? TimeSpan.Zero;
+        (Nodes.Own ?? Nodes.Find(replica.Index)?.Replica)?.Loop.Shares.Clients.Charge(client, cost, surcharge: cost)
+        ?? TimeSpan.Zero;
 
     public abstract IClientLink Attach(IReplyReceiver replies);
 }

@@ -438,23 +438,14 @@ public sealed class DoctorTests
         }
     }
 
-    [Theory]
-    [InlineData(ThrottleDocument.Share, "more time than another busy client")]
-    [InlineData(ThrottleDocument.LongCalls, "its long calls")]
-    [InlineData(ThrottleDocument.Flood, "its messages")]
-    public void A_throttled_client_is_named_with_the_reason(string reason, string cause)
+    [Fact]
+    public void A_throttled_client_is_named()
     {
-        var throttle = new ThrottleDocument
-        {
-            Client = "c0ffee",
-            Reason = reason,
-            Seconds = 3,
-        };
+        var throttle = new ThrottleDocument { Client = "c0ffee", Seconds = 3 };
 
         var result = ExamineHealth(health => health with { Throttles = [throttle, null!] });
 
         AssertWarning(result, "throttled", "Client c0ffee was throttled for 3 s");
-        Assert.Contains(cause, result.Text, StringComparison.Ordinal);
     }
 
     [Theory]

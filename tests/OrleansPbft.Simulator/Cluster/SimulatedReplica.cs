@@ -51,6 +51,8 @@ internal sealed class SimulatedReplica : IReplicaEpoch, IEnvelopeSink, ILoopObse
 
     public LeaderSupervisor Leader => _host.Loop.Leader;
 
+    public ClientShares ClientShares => _host.Loop.Shares.Clients;
+
     /// <summary>The replica's faulty behaviour; null while the replica is correct.</summary>
     public Behaviour? Behaviour
     {

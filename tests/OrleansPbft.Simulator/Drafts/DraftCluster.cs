@@ -15,9 +15,11 @@ internal sealed class DraftCluster : Observer, IDisposable
     /// <summary>How many correct clients there are. One further client belongs to the attacker.</summary>
     public const int Clients = 8;
 
+    private const int MaxInFlight = 4;
+
     private readonly SimulatedCluster _cluster;
     private readonly SimulatedClient[] _clients;
-    private readonly Action<ExecutionStatus>[] _onAnswered = new Action<ExecutionStatus>[Clients];
+    private readonly Dictionary<(int Client, bool IsRead), Queue<Action<ExecutionStatus>>> _onAnswered = [];
     private readonly ReadOnlyMemory<byte> _call;
     private int _sessions; // of the attacker's client
 
@@ -53,7 +55,9 @@ internal sealed class DraftCluster : Observer, IDisposable
         var session = new ClientSessionOptions { Cluster = Size, Window = Options.SessionWindow };
         _clients =
         [
-            .. Enumerable.Range(0, Clients).Select(number => new SimulatedClient(_cluster, number, session, 1)),
+            .. Enumerable
+                .Range(0, Clients)
+                .Select(number => new SimulatedClient(_cluster, number, session, MaxInFlight)),
         ];
         _cluster.Start();
     }
@@ -88,11 +92,18 @@ internal sealed class DraftCluster : Observer, IDisposable
             throw new SimulationFailedException(violation);
     }
 
-    /// <summary>Has an idle client make a call.</summary>
-    public void Call(int client, Action<ExecutionStatus> onAnswered)
+    /// <summary>Has a client make a call.</summary>
+    public void Call(int client, Action<ExecutionStatus> onAnswered) =>
+        Call(client, [_call], isRead: false, onAnswered);
+
+    /// <summary>Has a client send a request or a read. Its answers reach the callbacks in the order of the calls.</summary>
+    public void Call(int client, ReadOnlyMemory<byte>[] operations, bool isRead, Action<ExecutionStatus> onAnswered)
     {
-        _onAnswered[client] = onAnswered;
-        _clients[client].Submit(_call);
+        CallbacksOf(client, isRead).Enqueue(onAnswered);
+        if (isRead)
+            _clients[client].Read(operations);
+        else
+            _clients[client].Submit(operations);
     }
 
     /// <summary>Has the first client make a call, and waits for the answer.</summary>
@@ -153,10 +164,27 @@ internal sealed class DraftCluster : Observer, IDisposable
     public override void OnAccepted(SimulatedClient client, Request request, AcceptedReply accepted)
     {
         Require(OperationResults.TryRead(accepted.Reply.Results, out var results), "Results: a call was refused.");
-        Time.After(TimeSpan.Zero, () => _onAnswered[client.Number](results[0].Status)); // not during the callback
+        Answer(client.Number, isRead: false, results[0].Status);
+    }
+
+    public override void OnReadEnded(SimulatedClient client, Read read, AcceptedRead? accepted)
+    {
+        if (accepted is null) // the client has the read ordered
+            CallbacksOf(client.Number, isRead: false).Enqueue(CallbacksOf(client.Number, isRead: true).Dequeue());
+        else
+            Answer(client.Number, isRead: true, ExecutionStatus.Done);
     }
 
     public void Dispose() => _cluster.Dispose();
+
+    private void Answer(int client, bool isRead, ExecutionStatus status)
+    {
+        var onAnswered = CallbacksOf(client, isRead).Dequeue();
+        Time.After(TimeSpan.Zero, () => onAnswered(status)); // not during the client's own callback
+    }
+
+    private Queue<Action<ExecutionStatus>> CallbacksOf(int client, bool isRead) =>
+        _onAnswered.GetValueOrDefault((client, isRead)) ?? (_onAnswered[(client, isRead)] = []);
 
     private int NumberOf(ClientId client) => _cluster.AddressOf(client)!.Value - Size.Replicas;
 }

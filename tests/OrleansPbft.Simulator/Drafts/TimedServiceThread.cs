@@ -14,7 +14,7 @@ internal readonly record struct CallTiming(
     int Calls = 0
 );
 
-/// <summary>Runs one replica's trials in virtual time. Each request must have one call.</summary>
+/// <summary>Runs one replica's jobs in virtual time. A timing applies to a whole request or read.</summary>
 internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTiming> timingOf) : IServiceThread
 {
     public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
@@ -31,9 +31,11 @@ internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTi
         ICallMonitor stopwatch
     ) : ICallMonitor
     {
+        private bool _isLast;
+
         public TimeSpan Duration { get; private set; }
 
-        public bool IsOverdue { get; private set; }
+        public bool IsOverdue => _isLast;
 
         public void OnRequest(RequestId request)
         {
@@ -43,7 +45,8 @@ internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTi
             for (var call = 0; call < timing.Calls; call++)
                 time.After(Duration + (timing.Duration * call / timing.Calls), () => stopwatch.OnOperation(0));
             Duration += timing.Duration;
-            IsOverdue |= timing.IsLast;
+            var slice = job is ReadJob ? TimeLimits.ReadSlice : TimeLimits.TrialSlice;
+            _isLast |= timing.IsLast || (timing.Calls > 0 && Duration >= slice);
             if (timing.IsAbandoned)
                 job.Abandon("The call hangs, or is in quarantine.");
         }

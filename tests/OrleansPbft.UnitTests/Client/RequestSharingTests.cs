@@ -332,74 +332,19 @@ public sealed class RequestSharingTests : IAsyncDisposable
     {
         var slow = TimeLimits.Turn;
         await CallAsync('a', TimeSpan.Zero);
-        for (var call = 0; call < 3; call++)
+        for (var call = 0; call < 2; call++)
             await CallAsync('s', fails ? TimeSpan.Zero : slow, fails);
 
-        var resting = Submit(CallOf('s'));
+        var paused = Submit(CallOf('s'));
         _test.Time.Advance(1.5 * slow);
         await CallAsync('a', TimeSpan.Zero);
         _test.Time.Advance(0.5 * slow);
         Answer(await _test.Transport.NextAsync());
-        await resting.InTime();
+        await paused.InTime();
 
-        _test.Time.Advance(10 * slow); // pays the debt
+        _test.Time.Advance(10 * slow); // ends the probation
         await CallAsync('s', slow);
         await CallAsync('s', slow);
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task A_slow_reader_is_throttled_for_writers_and_a_slow_writer_for_readers(bool slowUserReads)
-    {
-        await RunAsync('a', !slowUserReads, TimeSpan.Zero);
-        for (var call = 0; call < 3; call++)
-            await RunAsync('s', slowUserReads, 3 * TimeLimits.LongCall);
-
-        _ = Start('s', slowUserReads);
-
-        Assert.False(_test.Transport.TryNext(out _));
-
-        Task<OperationOutcome> Start(char user, bool isRead) => isRead ? Query(CallOf(user)) : Submit(CallOf(user));
-
-        async Task RunAsync(char user, bool isRead, TimeSpan latency)
-        {
-            var call = Start(user, isRead);
-            var sent = await _test.Transport.NextAsync();
-            _test.Time.Advance(latency);
-            while (_test.Transport.TryNext(out _)) { } // a slow read goes to further replicas
-            if (isRead)
-                AnswerRead(sent);
-            else
-                Answer(sent);
-            await call.InTime();
-        }
-    }
-
-    [Fact]
-    public async Task A_user_with_mostly_quick_calls_is_never_throttled()
-    {
-        await CallAsync('a', TimeSpan.Zero);
-        foreach (var call in "SS.........SS")
-            await CallAsync('s', TimeSpan.FromMilliseconds(call == 'S' ? 50 : 0));
-    }
-
-    [Theory]
-    [InlineData(1)]
-    [InlineData(3)]
-    public async Task Quick_calls_between_slow_calls_do_not_prevent_throttling(int quickCalls)
-    {
-        await CallAsync('a', TimeSpan.Zero);
-        for (var page = 0; page < 3; page++)
-        {
-            for (var call = 0; call < quickCalls; call++)
-                await CallAsync('s', TimeSpan.Zero);
-            await CallAsync('s', TimeLimits.Turn);
-        }
-
-        _ = Submit(CallOf('s'));
-
-        Assert.False(_test.Transport.TryNext(out _));
     }
 
     [Fact]

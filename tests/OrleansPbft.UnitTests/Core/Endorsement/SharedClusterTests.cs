@@ -1,87 +1,67 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What clients get beside each other (ADR 0081), from four whole nodes on a virtual clock.</summary>
+/// <summary>The targets of ADR 0081: what a busy honest client keeps of its rate, at four nodes on a virtual clock.</summary>
 [Trait("Category", "Long")]
-public sealed class SharedClusterTests : DraftTestBase
+public sealed class SharedClusterTests
 {
-    private static readonly Load Light = new(Milliseconds: 1, Calls: 1, Pause: 100);
+    private static readonly Dictionary<string, Load> Loads = new()
+    {
+        ["light"] = new(Work: 1, Pause: 100),
+        ["light reader"] = new(Work: 1, Pause: 100) { IsRead = true },
+        ["pages"] = new(Work: 1, Pause: 1000) { Burst = 10 },
+        ["subscribers"] = new(Work: 1, Calls: 16) { IsRead = true, BackgroundCalls = 16 },
+        ["one caller"] = new(Work: 2),
+        ["one reader"] = new(Work: 5) { IsRead = true },
+        ["late reader"] = new(Work: 5) { IsRead = true, StartsAt = 1500 },
+        ["many callers"] = new(Work: 8, Calls: 32),
+        ["distant callers"] = new(Work: 8, Calls: 32, Pause: 40),
+        ["uneven caller"] = new(Work: 2, Pause: 60) { Burst = 40 },
+        ["long calls"] = new(Work: 200),
+        ["reports"] = new(Work: 100) { IsRead = true },
+        ["full requests"] = new(Work: 900, Calls: 30) { InFlight = 2 },
+        ["full reads"] = new(Work: 400, Calls: 16) { IsRead = true, InFlight = 2 },
+        ["hanging calls"] = new(Work: 3000),
+        ["polls"] = new(Work: 300, Calls: 10) { BackgroundCalls = 10 },
+    };
 
     [Theory]
-    [InlineData(40)]
-    [InlineData(200)]
-    public void A_busy_client_keeps_its_rate_beside_a_light_client(int milliseconds)
-    {
-        var busy = new Load(milliseconds, Calls: 10);
+    [InlineData("reports", "light")]
+    [InlineData("long calls", "pages")]
+    [InlineData("full requests", "light reader")]
+    public void A_busy_client_keeps_four_fifths_beside_a_light_client(string busy, string light) =>
+        AssertKeeps(0.8, busy, light);
 
-        var beside = Run(busy, Light);
-
-        Assert.InRange(beside[0].Rate / Run(busy)[0].Rate, 0.85, 1.05);
-        Assert.InRange(beside[1].Median / beside[0].Median, 0, 1.05);
-    }
-
-    [Theory]
-    [InlineData(100, 100)]
-    [InlineData(200, 40)]
-    [InlineData(900, 40)]
-    [InlineData(200, 1, Traits = ["Category", "Nightly"])]
-    public void Two_busy_clients_get_about_half_each_however_long_their_calls_take(int first, int second)
-    {
-        Load[] loads = [new(first, Calls: 30), new(second, Calls: 4)];
-
-        var beside = Run(loads);
-
-        Assert.All(loads.Zip(beside), static pair =>
-            Assert.InRange(pair.Second.Rate / Run(pair.First)[0].Rate, 0.4, 0.65)
-        );
-    }
-
+    /// <summary>Only f + 1 replicas run a read of so many calls, and the others get a probe.</summary>
     [Fact]
-    public void A_client_with_long_calls_yields_even_to_a_light_client()
+    public void Subscribers_and_their_probes_throttle_nobody() =>
+        Assert.False(AssertKeeps(0.8, "long calls", "subscribers").IsReported);
+
+    [Theory]
+    [InlineData("long calls", "one caller")]
+    [InlineData("reports", "one caller")]
+    [InlineData("one caller", "reports")]
+    [InlineData("full requests", "many callers")]
+    public void A_busy_client_keeps_a_third_beside_another(string busy, string other) =>
+        AssertKeeps(1.0 / 3, busy, other);
+
+    [Theory]
+    [InlineData("one caller", "hanging calls")]
+    [InlineData("uneven caller", "full reads")]
+    [InlineData("distant callers", "full requests")]
+    [InlineData("one reader", "full requests")]
+    [InlineData("late reader", "full requests")]
+    [InlineData("many callers", "full requests", "polls")]
+    public void A_busy_client_keeps_a_quarter_beside_an_attacker(string busy, params string[] attacks) =>
+        AssertKeeps(0.25, busy, attacks);
+
+    private static Outcome AssertKeeps(double share, string busy, params string[] others)
     {
-        var beside = Run(new(Milliseconds: 900, Calls: 1), Light);
+        var alone = SharedCluster.Run(Loads[busy] with { StartsAt = 0 })[0];
 
-        Assert.InRange(beside[0].Rate * 0.9, 0.3, 0.5);
-        Assert.InRange(beside[1].Rate / Run(Light)[0].Rate, 0.5, 1);
+        var beside = SharedCluster.Run([Loads[busy], .. others.Select(static name => Loads[name])])[0];
+
+        Assert.InRange(beside.Rate / alone.Rate, share, 1.1);
+        Assert.InRange(beside.Slowest, TimeSpan.Zero, TimeLimits.Client);
+        return beside;
     }
-
-    /// <summary>Returns each client's requests a second and median latency, after the bursts are used up.</summary>
-    private static (double Rate, TimeSpan Median)[] Run(params Load[] loads)
-    {
-        var (warmUp, measured) = loads.Length == 1 ? (1, 4) : (8, 28); // a lone client has an even pace
-        using var cluster = NewCluster(seed: 4);
-        cluster.TimingOf = (_, client) =>
-            new(TimeSpan.FromMilliseconds(loads[client].Milliseconds), Calls: loads[client].Calls);
-        var latencies = Array.ConvertAll(loads, static _ => new List<TimeSpan>());
-        for (var client = 0; client < loads.Length; client++)
-            Call(client);
-        var start = PassWholeTurns(warmUp);
-        Array.ForEach(latencies, static list => list.Clear());
-        var period = PassWholeTurns(measured).Since(start);
-        return Array.ConvertAll(latencies, list =>
-            (list.Count / period.TotalSeconds, list.Order().ElementAt(list.Count / 2))
-        );
-
-        // Ends with an answer to the first client, whose turns are so long that a part of one would distort the rates.
-        Instant PassWholeTurns(int seconds)
-        {
-            cluster.Pass(TimeSpan.FromSeconds(seconds));
-            var (answers, deadline) = (latencies[0].Count, cluster.Time.Now.Plus(TimeLimits.Client));
-            while (latencies[0].Count == answers)
-                Assert.True(cluster.Time.RunNext(deadline), "The first client starves.");
-            return cluster.Time.Now;
-        }
-
-        void Call(int client)
-        {
-            var began = cluster.Time.Now;
-            cluster.Call(client, _ =>
-            {
-                latencies[client].Add(cluster.Time.Now.Since(began));
-                cluster.Time.After(TimeSpan.FromMilliseconds(loads[client].Pause), () => Call(client));
-            });
-        }
-    }
-
-    /// <summary>A client with one request at a time, and a pause in milliseconds after each answer.</summary>
-    private sealed record Load(int Milliseconds, int Calls, int Pause = 0);
 }

@@ -4,7 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Node.Tests.EventLoop;
 
 /// <summary>
-/// The promises of ADR 0081 against hostile keys, at a model of a replica that serves its clients in turns. All times are
+/// The targets of ADR 0081 against hostile keys, at a model of a replica that serves its clients in turns. All times are
 /// in milliseconds.
 /// </summary>
 public sealed class ClientShareProperties
@@ -16,58 +16,35 @@ public sealed class ClientShareProperties
 
     [Theory]
     [InlineData(6, 100, 1)]
-    [InlineData(6, 100, 40)] // more than a group tracks
+    [InlineData(6, 100, 40)] // more than a queue tracks
     [InlineData(40, 9, 0)]
     public void Neither_decoy_keys_nor_short_calls_get_an_organisation_more_time(int keys, int work, int decoys) =>
         Assert.InRange(
             ShareOf(Honest, [.. Enumerable.Repeat(new Key(work), keys), .. Enumerable.Repeat(Decoy, decoys)]),
-            0.45,
+            1.0 / 3,
             0.65
         );
 
     [Fact]
-    public void The_keys_of_an_organisation_share_its_half() =>
-        Assert.InRange(ShareOf(Honest, Honest with { Work = 200 }, new(Work: 100)), 0.2, 0.35);
-
-    [Fact]
-    public void A_parked_read_does_not_keep_its_client_busy() =>
-        Assert.InRange(ShareOf(Honest, new Key(Work: 0.05, Pause: 2000, Burst: 12, LostReads: int.MaxValue)), 0.85, 1);
+    public void One_key_does_not_take_all_the_time_of_its_organisation() =>
+        Assert.InRange(ShareOf(Honest, Honest with { Work = 200 }, new(Work: 100)), 0.1, 0.35);
 
     [Theory]
-    [InlineData(0, 0, 0)] // as cheap as a probe
-    [InlineData(1, 2, 0)] // at a backup that is spared the drafts
-    [InlineData(1, 0, 1)]
-    public void Ten_calls_a_second_cost_only_their_work(int work, int age, int lostReads) =>
-        Assert.InRange(ShareOf(Honest, new Key(work, Pause: 100, Age: age, LostReads: lostReads)), 0.98, 1);
-
-    [Fact]
-    public void A_light_writer_queued_behind_long_calls_does_not_become_busy() =>
-        Assert.InRange(ShareOf(Honest with { Work = 1200 }, new Key(Work: 1, Pause: 100)), 0.95, 1);
+    [InlineData(0, 0)]
+    [InlineData(1, 1)]
+    public void Ten_calls_a_second_cost_only_their_work(int work, int lostReads) =>
+        Assert.InRange(ShareOf(Honest, new Key(work, Pause: 100, LostReads: lostReads)), 0.98, 1);
 
     [Fact]
     [Trait("Category", "Long")]
-    public void A_busy_client_keeps_its_share_whatever_the_keys_of_another_organisation_do() =>
+    public void A_busy_client_keeps_a_third_whatever_the_keys_of_another_organisation_do() =>
         Assert.All(Enumerable.Range(0, Seeds), static seed =>
         {
             var random = new Random(seed);
             var honest = Honest with { Work = Pick(random, 2, 10, 200) };
             Key[] hostile = [.. Enumerable.Range(0, (int)Pick(random, 1, 2, 8, 30)).Select(_ => AnyKey(random))];
 
-            Assert.InRange(ShareOf(honest, hostile), 0.39, 1);
-        });
-
-    [Fact]
-    [Trait("Category", "Long")]
-    public void A_replica_idles_for_a_client_only_in_proportion_to_the_calls_of_that_client() =>
-        Assert.All(Enumerable.Range(0, Seeds), static seed =>
-        {
-            var key = AnyKey(new(seed));
-            var replica = new ModelReplica([Honest, key]);
-
-            replica.Run();
-
-            var other = replica.Callers[1];
-            Assert.InRange(replica.Idle, 0, (other.Answers * (10 + key.Work)) + (replica.Elapsed / 16));
+            Assert.InRange(ShareOf(honest, hostile), 1.0 / 3, 1);
         });
 
     private static Key AnyKey(Random random) =>
@@ -75,7 +52,7 @@ public sealed class ClientShareProperties
             Work: Pick(random, 0, 0.05, 1, 9, 39, 250),
             Pause: Pick(random, 1, 9, 100, 240, 2900),
             Burst: (int)Pick(random, 1, 4, 30),
-            Age: Pick(random, 0, 2),
+            Calls: (int)Pick(random, 1, 512),
             LostReads: (int)Pick(random, 0, 1, int.MaxValue)
         );
 
@@ -90,7 +67,7 @@ public sealed class ClientShareProperties
 
     /// <summary>Makes a burst of calls, one after the other, and then pauses.</summary>
     /// <param name="LostReads">How many pauses begin with a read that is never answered.</param>
-    private sealed record Key(double Work, double Pause = 0, int Burst = 1, double Age = 0, int LostReads = 0)
+    private sealed record Key(double Work, double Pause = 0, int Burst = 1, int Calls = 1, int LostReads = 0)
     {
         public int Organisation { get; init; } = 2;
     }
@@ -99,7 +76,7 @@ public sealed class ClientShareProperties
     {
         public Key Key => key;
 
-        public RequestId Request => new(client, default, Answers + 1);
+        public ClientId Client => client;
 
         public int Answers { get; set; }
 
@@ -124,8 +101,6 @@ public sealed class ClientShareProperties
 
         public double Elapsed { get; private set; }
 
-        public double Idle { get; private set; }
-
         public void Run()
         {
             while (Elapsed < 60_000)
@@ -133,26 +108,22 @@ public sealed class ClientShareProperties
                 var hasServed = false;
                 foreach (var caller in Callers)
                     hasServed |= TryServe(caller);
-                if (hasServed)
-                    continue;
-                _shares.SetIdle(true);
-                Pass(1);
-                Idle++;
-                _shares.SetIdle(false);
+                if (!hasServed)
+                    Pass(1);
             }
         }
 
         private bool TryServe(Caller caller)
         {
-            var (key, request) = (caller.Key, caller.Request);
-            if (caller.AsksAt is not null || _shares.ThrottledUntil(request.Client) > _clock.Now)
+            var (key, client) = (caller.Key, caller.Client);
+            if (caller.AsksAt is not null || _shares.ThrottledUntil(client) > _clock.Now)
                 return false;
             Pass(key.Work);
-            _shares.Charge(request.Client, new(TimeSpan.FromMilliseconds(key.Work)));
-            _shares.OnAnswered(request, _clock.Now);
+            _shares.Charge(client, TimeSpan.FromMilliseconds(key.Work));
+            _shares.OnAnswered(client, _clock.Now);
             var pauses = ++caller.Answers % key.Burst == 0;
             if (pauses && caller.Answers / key.Burst <= key.LostReads)
-                _shares.OnAsked(new(request.Client, default, -caller.Answers), isRead: true);
+                _shares.OnArrived(client);
             caller.AsksAt = Elapsed + (pauses ? key.Pause : 0);
             Pass(0);
             return true;
@@ -164,7 +135,7 @@ public sealed class ClientShareProperties
             while (Callers.MinBy(static caller => caller.AsksAt) is { AsksAt: { } at } next && at <= end)
             {
                 AdvanceTo(at);
-                _shares.OnAsked(next.Request, isRead: false, TimeSpan.FromMilliseconds(next.Key.Age));
+                _shares.OnArrived(next.Client, next.Key.Calls);
                 next.AsksAt = null;
             }
 

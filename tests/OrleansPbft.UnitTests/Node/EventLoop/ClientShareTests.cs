@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>The accounts of one replica, on a manual clock (ADR 0081). Clients from 10 on are of one organisation.</summary>
+/// <summary>The flows of one replica, on a manual clock (ADR 0081). Clients from 10 on are of one organisation.</summary>
 public sealed class ClientShareTests
 {
     private static readonly TimeSpan Millisecond = TimeSpan.FromMilliseconds(1);
@@ -21,129 +21,74 @@ public sealed class ClientShareTests
     [Theory]
     [InlineData(1, true)]
     [InlineData(30, false)]
-    public void A_client_yields_only_to_a_client_that_asks_again_at_once(int pause, bool yields)
+    public void A_client_is_throttled_only_for_a_client_that_asks_again_at_once(int pause, bool isThrottled)
     {
         Call(times: 50, pause);
 
-        Assert.Equal(yields, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
-    }
-
-    [Theory]
-    [InlineData(300, 2, false)]
-    [InlineData(1000, 2, true)]
-    [InlineData(250, 128, false)]
-    [InlineData(300, 128, true)]
-    public void A_starved_client_briefly_counts_as_busy(int waited, int age, bool isBusy)
-    {
-        _shares.OnAsked(Make.Id(1), isRead: false, age * Millisecond);
-        _time.Advance(waited * Millisecond);
-        _shares.OnAnswered(Make.Id(1), Now);
-
-        Assert.Equal(isBusy, _shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
-        _time.Advance(50 * Millisecond);
-        Assert.False(IsThrottled(2));
-    }
-
-    [Theory]
-    [InlineData(true, true, false)]
-    [InlineData(false, true, false)]
-    [InlineData(true, false, false)] // a parked read
-    [InlineData(false, false, true)]
-    public void Dropped_messages_parked_reads_and_idle_time_make_no_client_busy(
-        bool isRead,
-        bool isDropped,
-        bool isIdle
-    )
-    {
-        var answered = Make.Id(isDropped ? 2 : 1);
-        _shares.SetIdle(isIdle);
-        _shares.OnAsked(Make.Id(1), isRead);
-        _time.Advance(4000 * Millisecond);
-        if (isDropped)
-            _shares.OnAsked(answered, isRead);
-        _shares.OnAnswered(answered, Now);
-
-        Assert.False(_shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
+        Assert.Equal(isThrottled, _shares.Charge(Make.Client(2), 900 * Millisecond) > TimeSpan.Zero);
     }
 
     [Fact]
-    public void A_debt_throttles_no_client_once_the_busy_client_has_left()
+    public void No_client_is_throttled_once_the_busy_client_has_left()
     {
         Call(times: 500);
-        _shares.Charge(Make.Client(2), new(3000 * Millisecond));
+        _shares.Charge(Make.Client(2), 9000 * Millisecond);
 
-        _time.Advance(950 * Millisecond);
+        _time.Advance(2950 * Millisecond);
         Assert.True(IsThrottled(2));
         _time.Advance(50 * Millisecond);
         Assert.False(IsThrottled(2));
     }
 
     [Fact]
-    public void A_lone_client_owes_a_new_client_only_its_last_two_charges()
+    public void Only_the_last_turn_of_a_lone_client_counts_when_another_client_comes()
     {
         for (var turn = 0; turn < 10; turn++)
         {
             _time.Advance(500 * Millisecond);
-            _shares.Charge(Make.Client(2), new(500 * Millisecond));
+            _shares.Charge(Make.Client(2), 500 * Millisecond);
         }
 
-        Call(times: 2490);
+        Call(times: 800);
         Assert.True(IsThrottled(2));
-        Call(times: 20);
+        Call(times: 200);
         Assert.False(IsThrottled(2));
     }
 
     [Fact]
-    public void Debt_does_not_accumulate_at_a_backup_where_only_the_competing_client_is_busy()
+    public void A_distant_light_writer_is_not_backlogged()
     {
-        for (var turn = 0; turn < 200; turn++)
+        for (var call = 0; call < 100; call++)
         {
-            Call(times: 100);
-            _shares.Charge(Make.Client(2), new(100 * Millisecond, IsOrderedByPeer: true));
+            _time.Advance(50 * Millisecond);
+            _shares.OnArrived(Make.Client(1));
+            _time.Advance(50 * Millisecond);
+            _shares.OnAnswered(Make.Client(1), Now);
         }
 
-        Assert.True(IsThrottled(2));
-        Call(times: 510);
-        Assert.False(IsThrottled(2));
+        Assert.False(_shares.Charge(Make.Client(2), 900 * Millisecond) > TimeSpan.Zero);
     }
 
     [Fact]
-    public void A_distant_light_writer_is_not_busy_although_it_always_waits()
-    {
-        for (var number = 3; number < 100; number++)
-        {
-            _time.Advance(50 * Millisecond);
-            _shares.OnAsked(Make.Id(number), isRead: false);
-            _time.Advance(50 * Millisecond);
-            _shares.OnAnswered(Make.Id(number - 2), Now);
-        }
-
-        Assert.False(_shares.Charge(Make.Client(2), new(900 * Millisecond)) > TimeSpan.Zero);
-    }
-
-    [Theory]
-    [InlineData(0)]
-    [InlineData(900)]
-    public void A_client_cannot_save_up_for_a_burst(int scheduledMilliseconds)
+    public void A_client_cannot_save_up_for_a_burst()
     {
         Call(times: 50);
-        _shares.ChargeScheduledWork(new(scheduledMilliseconds * Millisecond));
-        _shares.Charge(Make.Client(2), new(Millisecond));
-        Call(times: 2000);
+        _shares.Charge(Make.Client(2), Millisecond);
+        Call(times: 20_000);
 
-        Assert.True(_shares.Charge(Make.Client(2), new(500 * Millisecond)) > TimeSpan.Zero);
+        Assert.True(_shares.Charge(Make.Client(2), 2000 * Millisecond) > TimeSpan.Zero);
     }
 
     [Fact]
-    public void Two_clients_that_have_shared_a_replica_owe_a_new_client_nothing()
+    public void Two_clients_that_have_shared_a_replica_are_not_throttled_for_a_new_client()
     {
         for (var turn = 0; turn < 1000; turn++)
         {
-            var id = Make.Id(turn + 1, client: 2 + (turn % 2));
-            _shares.OnAsked(id, isRead: false);
+            var client = Make.Client(2 + (turn % 2));
+            _shares.OnArrived(client);
             _time.Advance(5 * Millisecond);
-            _shares.Charge(id.Client, new(5 * Millisecond));
-            _shares.OnAnswered(id, Now);
+            _shares.Charge(client, 5 * Millisecond);
+            _shares.OnAnswered(client, Now);
         }
 
         Call(times: 10);
@@ -158,70 +103,39 @@ public sealed class ClientShareTests
         var (turn, used) = (100 * Millisecond, TimeSpan.Zero);
         for (var end = Now.Plus(TimeSpan.FromSeconds(60)); Now < end; Call(times: 1, pause: 5))
         {
-            _shares.OnAsked(Make.Id(1), isRead: false);
+            _shares.OnArrived(Make.Client(1));
             foreach (var key in Enumerable.Range(10, keys).Where(key => !IsThrottled(key)))
             {
                 _time.Advance(turn);
-                _shares.Charge(Make.Client(key), new(turn));
+                _shares.Charge(Make.Client(key), turn);
                 used += turn;
             }
         }
 
-        Assert.InRange(used.TotalSeconds / 60, 0.38, 0.5);
+        Assert.InRange(used.TotalSeconds / 60, 0.42, 0.55);
     }
 
-    [Theory]
-    [InlineData("long-calls")]
-    [InlineData("flood")]
-    [InlineData("share")]
-    public void A_throttled_client_is_reported_with_the_reason_until_it_has_been_free_for_a_while(string reason)
+    [Fact]
+    public void A_throttled_client_is_reported_until_it_has_been_free_for_a_while()
     {
-        var cost = TimeSpan.FromSeconds(3);
         Call(times: 50);
-        _shares.Charge(Make.Client(2), new(cost, default, reason == "long-calls" ? cost : default, reason == "flood"));
+        _shares.Charge(Make.Client(2), TimeSpan.FromSeconds(3));
         for (var check = 0; check < 30; check++, Call(times: 50))
             Assert.True(IsThrottled(2));
 
-        var report = Assert.Single(_shares.Describe());
-        Assert.Equal(($"{Make.Client(2)}", reason), (report.Client, report.Reason));
+        Assert.Equal($"{Make.Client(2)}", Assert.Single(_shares.Describe()).Client);
         _time.Advance(TimeSpan.FromSeconds(15));
         Assert.Empty(_shares.Describe());
     }
 
-    [Theory]
-    [InlineData(1, new[] { 0 })] // an occasional report
-    [InlineData(9, new[] { 9 })]
-    [InlineData(60, new[] { 5, 10, 15, 20, 20 })] // pauses of the process
-    public void The_waits_for_long_calls_are_limited_and_add_up(int seconds, int[] expected)
-    {
-        Call(times: 1);
-        var cost = TimeSpan.FromSeconds(seconds);
-
-        var waits = expected.Select(_ => _shares.Charge(Make.Client(2), new(cost, LongCalls: cost))).ToArray();
-
-        Assert.Equal(expected, waits.Select(static wait => (int)Math.Max(0, wait.TotalSeconds)));
-    }
-
     [Fact]
-    public void An_organisation_has_one_burst_of_long_calls_and_only_their_senders_are_throttled()
-    {
-        Call(times: 1);
-        _shares.OnAsked(Make.Id(1, client: 17), isRead: false);
-
-        for (var key = 10; key < 14; key++)
-            _shares.Charge(Make.Client(key), new(900 * Millisecond, LongCalls: 900 * Millisecond));
-
-        Assert.Equal((false, true, false), (IsThrottled(10), IsThrottled(13), IsThrottled(17)));
-    }
-
-    [Fact]
-    public void Many_new_keys_erase_no_debt()
+    public void Many_new_keys_do_not_end_a_throttling()
     {
         Call(times: 50);
-        _shares.Charge(Make.Client(10), new(900 * Millisecond));
+        _shares.Charge(Make.Client(10), 900 * Millisecond);
 
         for (var key = 100; key < 5000; key++)
-            _shares.OnAsked(Make.Id(1, key), isRead: false);
+            _shares.OnArrived(Make.Client(key));
 
         Assert.True(_shares.Charge(Make.Client(11), default) > TimeSpan.Zero);
     }
@@ -234,8 +148,8 @@ public sealed class ClientShareTests
         for (var call = 0; call < times; call++)
         {
             _time.Advance(pause * Millisecond);
-            _shares.OnAsked(Make.Id(1), isRead: false);
-            _shares.OnAnswered(Make.Id(1), Now);
+            _shares.OnArrived(Make.Client(1));
+            _shares.OnAnswered(Make.Client(1), Now);
         }
     }
 }

@@ -11,23 +11,14 @@ public sealed class ClientWatcherTests : DraftTestBase
     [InlineData(false, 0, 1, true)]
     [InlineData(true, 2, 1, false)]
     [InlineData(false, 2, 1, false)]
-    [InlineData(true, 0, 5, false)]
-    [InlineData(false, 0, 5, false)]
-    public void Only_the_next_batch_of_the_primary_keeps_a_client_busy(
-        bool isDraft,
-        int sender,
-        int sequence,
-        bool isBusy
-    )
+    [InlineData(true, 0, 5000, false)] // beyond the log window
+    [InlineData(false, 0, 5000, false)]
+    public void Only_an_accepted_batch_makes_a_client_wait(bool isDraft, int sender, int sequence, bool waits)
     {
         var time = new ManualTime();
-        var clock = new HostClock(time);
-        var shares = new ClientShares(clock);
+        var shares = new ClientShares(new(time));
         var replica = NewReplica();
         var watcher = new ClientWatcher(replica.Replica, shares);
-        shares.OnAsked(Make.Id(1), isRead: false);
-        shares.Charge(Make.Client(1), new(TimeLimits.Turn));
-        shares.OnAnswered(Make.Id(1), clock.Now);
         var draft = DraftOf(sequence, Call(2)) with { Sender = new(sender) };
         var input = isDraft
             ? ((IPeerMessage)draft).AsInput()
@@ -36,9 +27,8 @@ public sealed class ClientWatcherTests : DraftTestBase
         watcher.OnStepping(input);
         replica.Step(input);
         watcher.OnStepped(input);
-        watcher.OnIterationEnded(isPrimary: true);
-        time.Advance(2 * TimeLimits.Turn);
+        time.Advance(TimeLimits.TrialSlice);
 
-        Assert.Equal(isBusy, shares.Charge(Make.Client(2), new(TimeLimits.TrialSlice)) > TimeSpan.Zero);
+        Assert.Equal(waits, shares.Charge(Make.Client(2), 3 * TimeLimits.TrialSlice) > TimeSpan.Zero);
     }
 }

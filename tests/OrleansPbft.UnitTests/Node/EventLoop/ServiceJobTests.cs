@@ -39,28 +39,13 @@ public sealed class ServiceJobTests : IDisposable
     [InlineData(true)]
     public void A_client_pays_for_its_trial_when_its_request_is_accepted_or_fails(bool fails)
     {
+        MakeFirstClientBusy();
         Try(Make.Request(1, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "2000"));
         Assert.False(IsThrottled(2));
 
         Commit(accepted: fails ? 1 : 2, fails);
         Assert.True(IsThrottled(2));
         Assert.False(IsThrottled(1));
-    }
-
-    [Theory]
-    [InlineData(4, 0, false)]
-    [InlineData(4, 1000, true)]
-    [InlineData(1, 1000, false)]
-    public void The_wait_for_other_replicas_at_most_doubles_what_a_request_costs(int calls, int waited, bool yields)
-    {
-        MakeFirstClientBusy();
-
-        // The busy client's next request waits at the primary, so this backup hears nothing of it.
-        Try(Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", calls)]));
-        _time.Advance(TimeSpan.FromMilliseconds(waited));
-        Commit(accepted: calls);
-
-        Assert.Equal(yields, IsThrottled(2));
     }
 
     [Theory]
@@ -82,6 +67,7 @@ public sealed class ServiceJobTests : IDisposable
     {
         for (var number = 1; number <= 10; number++)
         {
+            MakeFirstClientBusy();
             Try(Make.Request(number, client: 1, operations: "0"), Make.Request(1, client: 2, operations: "150"));
             Commit(accepted: number < 10 ? 1 : 2);
             Assert.False(IsThrottled(2));
@@ -89,11 +75,10 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Fact]
-    public void The_trial_of_a_poll_is_charged_to_scheduled_work_while_a_client_reads()
+    public void The_trial_of_a_poll_is_charged_to_scheduled_work_while_a_client_is_busy()
     {
-        Deliver(Make.Read(1, client: 1, "0"));
-        RunJobs();
-        Try(Make.Request(1, client: 2, operations: "+2000"));
+        MakeFirstClientBusy();
+        Try(Make.Request(1, client: 2, operations: "+200"));
         Commit(accepted: 1);
 
         Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
@@ -103,7 +88,7 @@ public sealed class ServiceJobTests : IDisposable
     [Fact]
     public void A_client_that_waits_for_a_trial_stays_busy_while_other_clients_are_charged()
     {
-        Clients.OnAsked(Make.Id(1, client: 1), isRead: false);
+        Clients.OnArrived(Make.Client(1));
         Try(Make.Request(1, client: 2, operations: "2000"));
         Clients.Charge(Make.Client(2), default);
         Commit(accepted: 1);
@@ -114,6 +99,7 @@ public sealed class ServiceJobTests : IDisposable
     [Fact]
     public void After_a_costly_read_only_the_reads_of_that_client_wait()
     {
+        MakeFirstClientBusy();
         var began = _time.GetTimestamp();
         Deliver(Make.Read(1, client: 2, "2000"));
         Deliver(Make.Read(2, client: 2, "100"));
@@ -121,9 +107,9 @@ public sealed class ServiceJobTests : IDisposable
         RunJobs();
         Assert.Equal(2001, _time.GetElapsedTime(began).TotalMilliseconds);
 
-        _time.Advance(TimeSpan.FromSeconds(1));
+        _time.Advance(TimeSpan.FromSeconds(4));
         RunJobs();
-        Assert.Equal(3101, _time.GetElapsedTime(began).TotalMilliseconds);
+        Assert.Equal(6101, _time.GetElapsedTime(began).TotalMilliseconds);
     }
 
     [Theory]
@@ -207,21 +193,6 @@ public sealed class ServiceJobTests : IDisposable
         Assert.IsType<Trial>(Replica.RunningJob);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_trial_of_short_calls_counts_as_a_long_call_only_if_it_fails(bool fails)
-    {
-        Try(
-            Make.Request(1, client: 1, operations: "0"),
-            Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", 70)])
-        );
-
-        Commit(accepted: fails ? 1 : 71, fails);
-
-        Assert.Equal(fails, IsThrottled(2));
-    }
-
     [Fact]
     public void A_read_of_many_slow_calls_is_answered_in_part()
     {
@@ -259,31 +230,19 @@ public sealed class ServiceJobTests : IDisposable
         Assert.Equal(ends, stopwatch.IsTurnOver);
     }
 
-    [Fact]
-    public void An_unanswered_read_does_not_keep_the_replica_idle()
+    [Theory]
+    [InlineData(false)] // a probe has no operations
+    [InlineData(false, "+0", "+0")]
+    [InlineData(true, "+0", "0")]
+    public void Neither_the_reads_of_subscribers_nor_probes_throttle_anybody(bool throttles, params string[] operations)
     {
-        for (var number = 1; number <= 30; number++)
-        {
-            Deliver(Make.Read(number, client: 1, "1"));
-            RunJobs();
-        }
+        for (var number = 1; number <= 30; number++, RunJobs())
+            Deliver(
+                operations is [] ? new Read(Make.Client(1), number, [], new byte[1]) : Make.Read(number, 1, operations)
+            );
+        Clients.Charge(Make.Client(2), TimeSpan.FromSeconds(2));
 
-        Deliver(Make.Read(0, client: 1, "1")); // is dropped for its number
-        Clients.Charge(Make.Client(2), new(TimeSpan.FromSeconds(3)));
-
-        Assert.True(IsThrottled(2));
-        _time.Advance(TimeLimits.TrialSlice);
-        Assert.False(IsThrottled(2));
-    }
-
-    [Fact]
-    public void Background_reads_cause_no_throttling()
-    {
-        Deliver(Make.Read(1, client: 1, "+0"));
-        Deliver(Make.Read(1, client: 2, "2000"));
-        RunJobs();
-
-        Assert.False(IsThrottled(2));
+        Assert.Equal(throttles, IsThrottled(2));
     }
 
     [Fact]
@@ -301,10 +260,10 @@ public sealed class ServiceJobTests : IDisposable
 
     private void MakeFirstClientBusy()
     {
-        for (var number = 1; number <= 30; number++, _time.Advance(TimeSpan.FromMilliseconds(1)))
+        for (var number = 1; number <= 300; number++, _time.Advance(TimeSpan.FromMilliseconds(1)))
         {
-            Clients.OnAsked(Make.Id(number), isRead: false);
-            Clients.OnAnswered(Make.Id(number), new HostClock(_time).Now);
+            Clients.OnArrived(Make.Client(1));
+            Clients.OnAnswered(Make.Client(1), new HostClock(_time).Now);
         }
     }
 

@@ -83,19 +83,19 @@ public sealed class TimeShareTests
     }
 
     [Theory]
-    [InlineData(0, 0.9, 1)]
-    [InlineData(1, 0.19, 0.23)]
-    [InlineData(5, 0.19, 0.23)]
-    public void A_client_with_costly_reads_is_limited_only_while_other_clients_are_active(
-        int others,
+    [InlineData(false, 0.9, 1)]
+    [InlineData(true, 0.42, 0.5)]
+    public void A_client_with_costly_reads_is_limited_only_while_another_client_is_busy(
+        bool isOtherBusy,
         double least,
         double most
     )
     {
         var share = MeasureShare(() =>
         {
-            for (var client = 0; client <= others; client++)
-                Deliver(Make.Read(1, client + 1, client == 0 ? "100" : "0"));
+            Deliver(Make.Read(1, client: 2, "100"));
+            if (isOtherBusy)
+                KeepFirstClientBusy();
         });
 
         Assert.InRange(share, least, most);
@@ -137,8 +137,9 @@ public sealed class TimeShareTests
     }
 
     [Fact]
-    public void The_leader_holds_back_a_costly_client_until_no_other_client_sends_requests()
+    public void The_leader_holds_back_a_costly_client_and_shows_progress_with_an_empty_batch()
     {
+        RunFor(300 * Millisecond, KeepFirstClientBusy);
         Deliver(Make.Request(1, client: 1, operations: "0"));
         Deliver(Make.Request(1, client: 2, operations: "3000"));
         _node.Run();
@@ -155,11 +156,11 @@ public sealed class TimeShareTests
         RunFor(450 * Millisecond);
         Assert.Empty(_work.Proposals);
         RunFor(100 * Millisecond);
-        Assert.Equal(Make.Client(2), Assert.Single(Assert.Single(_work.Proposals).Batch.Requests).Id.Client);
+        Assert.Empty(Assert.Single(_work.Proposals).Batch.Requests);
     }
 
     [Fact]
-    public void The_leader_holds_back_a_queued_request_for_as_long_as_its_client_yields()
+    public void The_leader_holds_back_a_queued_request_for_as_long_as_its_client_is_throttled()
     {
         RunFor(100 * Millisecond, KeepFirstClientBusy);
         for (var number = 1; number <= 2; number++)
@@ -168,19 +169,14 @@ public sealed class TimeShareTests
             _node.Run();
         }
 
-        Clients.Charge(Make.Client(2), new(900 * Millisecond));
+        Clients.Charge(Make.Client(2), 900 * Millisecond);
         Commit(_work.Proposals.Dequeue());
 
         RunFor(300 * Millisecond, KeepFirstClientBusy);
         Assert.Empty(_work.Proposals);
-        RunFor(300 * Millisecond);
+        Clients.Clear();
+        RunFor(100 * Millisecond);
         Assert.Single(_work.Proposals);
-
-        void KeepFirstClientBusy()
-        {
-            Clients.OnAsked(Make.Id(1, client: 1), isRead: true);
-            Clients.OnAnswered(Make.Id(1, client: 1), _node.Context.Clock.Now);
-        }
     }
 
     [Theory]
@@ -219,17 +215,13 @@ public sealed class TimeShareTests
     [Fact]
     public void Scheduled_work_is_charged_to_a_poller_only_if_the_poll_comes_too_early()
     {
-        Commit(
-            Make.PrePrepare(
-                1,
-                Make.Request(1, client: 1, operations: "0"),
-                Make.Request(1, client: 2, operations: "+2000")
-            )
-        );
+        KeepFirstClientBusy();
+        Commit(Make.PrePrepare(1, Make.Request(1, client: 2, operations: "+2000")));
         _node.Run();
         Assert.True(Clients.ScheduledWorkDelay > TimeSpan.Zero);
         Assert.False(IsThrottled(2));
 
+        KeepFirstClientBusy();
         Commit(Make.PrePrepare(2, Make.Request(2, client: 2, operations: "+2000")));
         _node.Run();
         Assert.True(IsThrottled(2));
@@ -272,6 +264,16 @@ public sealed class TimeShareTests
 
         Assert.Equal(isRead, _node.Loop.Inbox.HasRoom(new(1)));
         Assert.True(_node.Loop.Inbox.HasRoom(new(2)));
+    }
+
+    /// <summary>Leaves a message of client 1 waiting, which has followed its last answer at once.</summary>
+    private void KeepFirstClientBusy()
+    {
+        for (var call = 0; call < 5; call++)
+        {
+            Clients.OnAnswered(Make.Client(1), _node.Context.Clock.Now);
+            Clients.OnArrived(Make.Client(1));
+        }
     }
 
     private bool IsThrottled(int client) => Clients.ThrottledUntil(Make.Client(client)) > _node.Context.Clock.Now;
