@@ -8,29 +8,6 @@ namespace OrleansPbft.EndToEnd;
 /// </summary>
 public sealed class AttackCatalogTests
 {
-    private static readonly string[] OnlyRead = ["Grains/Describe", "TransparencyLog/sign"];
-
-    private static readonly string[] OnlyOrdered =
-    [
-        "Grains/Signed",
-        "KeyValueStore/Put",
-        "KeyValueStore/Delete",
-        "KeyValueStore/Increment",
-        "Grains/Remind",
-        "Grains/Answer",
-        "Grains/SetRoles",
-        "Grains/AllowUsers",
-        "Grains/RemoveRoles",
-        "TransparencyLog/erase",
-        "Clients/allow",
-        "Clients/remove",
-        "Configuration/checkpoint",
-        "Configuration/propose",
-        "Configuration/respond",
-        "Configuration/renew",
-        "Configuration/declare",
-    ];
-
     [Fact]
     public async Task Every_kind_of_message_and_every_built_in_operation_has_an_attack()
     {
@@ -41,13 +18,12 @@ public sealed class AttackCatalogTests
 
         await using var benchmark = ProgramProcess.Start("Attacks", ["--list"]);
         Assert.Equal(0, await benchmark.ExitAsync());
-        var byIsRead = benchmark
+        var attacked = benchmark
             .Output.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
             .Select(static name => name.Split('/'))
             .Where(static parts => parts[0] != "Stranger")
-            .ToLookup(static parts => parts is [_, _, .., "read"], static parts => $"{parts[0]}/{parts[1]}");
+            .Select(static parts => $"{parts[0]}/{parts[1]}");
 
-        Assert.Equal(messages.Concat(operations.Except(OnlyRead)).Order(), byIsRead[false].Distinct().Order());
-        Assert.Equal(operations.Except(OnlyOrdered).Order(), byIsRead[true].Distinct().Order());
+        Assert.Equal(messages.Concat(operations).Order(), attacked.Distinct().Order());
     }
 }

@@ -28,20 +28,19 @@ internal static class AdministrationAttacks
         {
             IsByFounder = true,
         },
-        .. new OperationAttack(
+        new OperationAttack(
             $"{Clients}/list",
             "full pages",
             static number => new ListClients(ClientOf(number % 1000)).Encode(),
             static federation =>
                 federation.CallAllAsync(Clients, Enumerable.Range(0, 2000).Select(Allow), perRequest: 1)
-        ).OrderedAndRead(),
+        ).AsRead(),
         new OperationAttack(
             $"{Configuration}/propose",
             "200 new keys, and an option that the last check refuses",
             PrepareProposalAsync
         ).RejectedWith("LedgerMiB"),
-        .. Of("read", "an open proposal of 200 keys", static (_, record) => new ReadMember(record.Name))
-            .OrderedAndRead(),
+        Of("read", "an open proposal of 200 keys", static (_, record) => new ReadMember(record.Name)).AsRead(),
         Of("respond", "wrong signatures for that proposal", static (_, record) =>
                 new Respond(record.Name, record.Open!.Id, ProposalResponse.Approve, WrongSignature)
             )

@@ -21,17 +21,17 @@ internal static class GrainAttacks
 
     public static OperationAttack[] All { get; } =
     [
-        .. Of("Method/compute", "divides decimals", static _ =>
+        Of("Method/compute", "divides decimals", static _ =>
                 Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 50_000)
             )
-            .OrderedAndRead(),
-        Of("Method/pipeline", "divides decimals, in 4 requests at a time", static _ =>
+            .AsRead(),
+        Of("Method/compute", "divides decimals, in 4 requests at a time", static _ =>
             Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 50_000)
         ) with
         {
             InFlight = 4,
         },
-        .. ShortCalls("Method/short", "full requests of calls that are too short to count as long").OrderedAndRead(),
+        .. ShortCalls("Method/short", "full requests of a fifth of that work in each call").OrderedAndRead(),
         ShortCalls("Method/gaps", "one such call at a time, in every gap") with
         {
             OperationsPerRequest = 1,
@@ -48,7 +48,7 @@ internal static class GrainAttacks
             InFlight = 1,
             Keys = 8,
         },
-        Of("Method/busy", "the cheapest read, one at a time, so that the others must yield", static _ =>
+        Of("Method/busy", "the cheapest read, one at a time, to count as busy", static _ =>
                 Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Compute), 0)
             )
             .AsRead() with
@@ -56,15 +56,11 @@ internal static class GrainAttacks
             OperationsPerRequest = 1,
             InFlight = 1,
         },
-        Differing(
-            "Method/differ-keys",
-            "full requests on which the replicas differ, from 8 keys of one organisation"
-        ) with
+        Differing("Method/differ", "full requests on which the replicas differ, from 8 keys of one organisation") with
         {
             InFlight = 1,
             Keys = 8,
         },
-        Differing("Method/differ", "full requests on which the replicas differ"),
         Differing("Method/differ-singly", "single calls on which the replicas differ, 16 at a time") with
         {
             OperationsPerRequest = 1,
@@ -73,10 +69,10 @@ internal static class GrainAttacks
         Of("Method/write", "scattered entries of a dictionary", static _ =>
             Call<WorkloadGrain>("full", nameof(IWorkloadGrain.Write), RandomItem(), 10_000)
         ),
-        .. Of("Method/look-up", "scattered entries of a dictionary", static _ =>
+        Of("Method/look-up", "scattered entries of a dictionary", static _ =>
                 Call<WorkloadGrain>("full", nameof(IWorkloadGrain.LookUp), RandomItem(), 40_000)
             )
-            .OrderedAndRead(),
+            .AsRead(),
         Of("Method/clear", "fills and clears dictionaries", static number =>
             number % 2 == 0
                 ? Call<WorkloadGrain>("cleared", nameof(IWorkloadGrain.Write), 0, 40)
@@ -118,17 +114,17 @@ internal static class GrainAttacks
             OperationsPerRequest = 8,
         },
         Of("Describe", "all contracts", static _ => GrainCall.Describe).AsRead(),
-        .. Of("WhoAmI", "256 needless arguments", static _ =>
+        Of("WhoAmI", "256 needless arguments", static _ =>
                 GrainCall.WhoAmI with
                 {
                     Args = [.. Enumerable.Repeat(JsonElement.Parse("0"), 256)],
                 }
             )
-            .OrderedAndRead(),
-        .. Of("ListKeys", "short pages before large states", static _ =>
+            .AsRead(),
+        Of("ListKeys", "short pages before large states", static _ =>
                 GrainCall.ListKeys(nameof(ReadableGrain), "998", limit: 2)
             )
-            .OrderedAndRead(),
+            .AsRead(),
         .. Of("FindKeys", "full pages", static _ =>
                 GrainCall.FindKeys(
                     nameof(ReadableGrain),
@@ -139,63 +135,58 @@ internal static class GrainAttacks
                 )
             )
             .OrderedAndRead(),
-        .. Of("ReadEntries", "full pages", static _ =>
+        Of("ReadEntries", "full pages", static _ =>
                 GrainCall.ReadEntries(
                     nameof(WorkloadGrain),
                     "full",
                     new("items", RangeQuery.All, After: null, Limit: 1000)
                 )
             )
-            .OrderedAndRead(),
-        .. Of("ReadHistory", "full pages", static _ =>
+            .AsRead(),
+        Of("ReadHistory", "full pages", static _ =>
                 GrainCall.ReadHistory(nameof(HistoryGrain), "full", new() { Limit = HistoryQuery.MaxLimit })
             )
-            .OrderedAndRead(),
-        .. Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(ReadableGrain))).OrderedAndRead(),
-        .. Of("ListUnindexedKeys", "empty pages", static _ =>
+            .AsRead(),
+        Of("ListIndexes", "one index", static _ => GrainCall.ListIndexes(nameof(ReadableGrain))).AsRead(),
+        Of("ListUnindexedKeys", "empty pages", static _ =>
                 GrainCall.ListUnindexedKeys(nameof(ReadableGrain), nameof(ReadableGrain.Text), after: null, limit: 1000)
             )
-            .OrderedAndRead(),
-        .. Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large"))
-            .OrderedAndRead(),
-        .. (
+            .AsRead(),
+        Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large")).AsRead(),
+        (
             Of("GetState", "a state of 6 MB, which fits no reply", static _ =>
                 GrainCall.GetState(nameof(ReadableGrain), "large")
             ) with
             {
                 Expected = ExecutionStatus.ResultTooLarge,
             }
-        ).OrderedAndRead(),
-        .. Of("ReadEvents", "full pages of one grain", static _ =>
+        ).AsRead(),
+        Of("ReadEvents", "full pages of one grain", static _ =>
                 GrainCall.ReadEvents(nameof(ReadableGrain), "0", after: null)
             )
-            .OrderedAndRead(),
-        .. Of("WaitForEvents", "a position that the log has never had", static _ =>
+            .AsRead(),
+        Of("WaitForEvents", "a position that the log has never had", static _ =>
                 GrainCall.WaitForEvents(nameof(ReadableGrain), key: null, new(int.MaxValue, 0, 0))
             )
-            .OrderedAndRead(),
-        .. Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(ChangeFeed.Log)).OrderedAndRead(),
-        .. new OperationAttack(
-            "Grains/ReadChanges",
-            "full pages without a wanted change",
-            PrepareChangesAsync
-        ).OrderedAndRead(),
-        .. Of("ScanValues", "loads a state of 6 MB", static _ =>
+            .AsRead(),
+        Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(ChangeFeed.Log)).AsRead(),
+        new OperationAttack("Grains/ReadChanges", "full pages without a wanted change", PrepareChangesAsync).AsRead(),
+        Of("ScanValues", "loads a state of 6 MB", static _ =>
                 GrainCall.ScanValues(Sources, seen: null, $"{nameof(ReadableGrain)}/999")
             )
-            .OrderedAndRead(),
-        .. Of("ReadValue", "the end of a state of 6 MB", static _ =>
+            .AsRead(),
+        Of("ReadValue", "the end of a state of 6 MB", static _ =>
                 GrainCall.ReadValue(Sources[0], seen: null, $"{nameof(ReadableGrain)}/large", LargeChars, digest: null)
             )
-            .OrderedAndRead(),
-        .. (
+            .AsRead(),
+        (
             OfOutbox("IsWaiting", "a request of 16 KB", static id =>
                 GrainCall.IsWaiting(id, AttackedFederation.FaultyMember)
             ) with
             {
                 ExpectedText = "true",
             }
-        ).OrderedAndRead(),
+        ).AsRead(),
         OfOutbox("Answer", "wrong signatures", static id =>
                 GrainCall.Answer(
                     id,
@@ -211,11 +202,10 @@ internal static class GrainAttacks
         Of("RemoveRoles", "sets and removes 32 roles", static number =>
             number % 2 == 0 ? SetRoles(number) : GrainCall.RemoveRoles(ClientOf(number - 1))
         ),
-        .. Of("ListClients", "full pages", static number => GrainCall.ListClients($"name{number % NamedClients}"))
-            .OrderedAndRead(),
+        Of("ListClients", "full pages", static number => GrainCall.ListClients($"name{number % NamedClients}"))
+            .AsRead(),
         .. SignedCallAttacks.All,
-        .. Of("CheckSigner", "scattered keys", static number => GrainCall.CheckSigner(ClientOf(number)))
-            .OrderedAndRead(),
+        Of("CheckSigner", "scattered keys", static number => GrainCall.CheckSigner(ClientOf(number))).AsRead(),
     ];
 
     public static GrainCall Call<TGrain>(string key, string method, params object[] arguments) =>

@@ -28,22 +28,17 @@ internal static class KeyValueAttacks
             static _ => Range($"deleted/{RowsPerPattern}/", limit: 1),
             DeleteAsync
         ).OrderedAndRead(),
-        .. new OperationAttack(
+        new OperationAttack(
             $"{Service}/Range/runs",
             "across runs of 30 or 39 deleted rows",
             static number =>
                 Range("deleted/", DeletedKey(Periods[1 + (number % 2)], Random.Shared.Next(RowsPerPattern)), limit: 2),
             DeleteAsync
-        ).OrderedAndRead(),
+        ).AsRead(),
         new OperationAttack($"{Service}/Range/large", "reads ahead into values of 64 KiB", static _ =>
             Range("large/", LargeKey(Random.Shared.Next(LargeEntries)), limit: 1)
         ),
         .. new OperationAttack($"{Service}/Get", "random keys", static _ => Get(RandomKey())).OrderedAndRead(),
-        new($"{Service}/Get/single", "one at a time, so that the others must yield", static _ => Get(RandomKey()))
-        {
-            OperationsPerRequest = 1,
-            InFlight = 1,
-        },
         new($"{Service}/Put", "random keys, in 16 requests at a time", static _ => Put(RandomKey(), Value))
         {
             InFlight = 16,

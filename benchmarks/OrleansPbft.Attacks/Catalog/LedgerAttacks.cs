@@ -9,22 +9,21 @@ internal static class LedgerAttacks
 {
     public static OperationAttack[] All { get; } =
     [
-        .. Of("range", "has no arguments", static _ => new ReadLedgerRange()).OrderedAndRead(),
-        .. Of("tiles", "single bytes of scattered tiles", static index => new ReadTiles(
+        Of("range", "has no arguments", static _ => new ReadLedgerRange()).AsRead(),
+        Of("tiles", "single bytes of scattered tiles", static index => new ReadTiles(
                 Level: null,
                 index * LedgerLeaf.Bytes,
                 Length: 1
             ))
-            .OrderedAndRead(),
-        .. Of("entry", "scattered entries", static index => new ReadEntry(index, Offset: int.MaxValue))
-            .OrderedAndRead(),
-        .. Of("history", "a name that never occurs", static index => new ReadHistory(
+            .AsRead(),
+        Of("entry", "scattered entries", static index => new ReadEntry(index, Offset: int.MaxValue)).AsRead(),
+        Of("history", "a name that never occurs", static index => new ReadHistory(
                 "absent",
                 index,
                 ReadHistory.MaxLimit
             ))
-            .OrderedAndRead(),
-        .. Of("find", "scattered calls", static index => new FindEntry(index, Operation: 0)).OrderedAndRead(),
+            .AsRead(),
+        Of("find", "scattered calls", static index => new FindEntry(index, Operation: 0)).AsRead(),
         Of("sign", "scattered entries", static index => new SignCheckpoint(index)).AsRead(),
         new($"{ILedger.ServiceName}/erase", "scattered entries", PrepareErasureAsync),
     ];
