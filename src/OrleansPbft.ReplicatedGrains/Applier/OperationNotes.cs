@@ -28,7 +28,7 @@ internal enum OperationEffects : byte
 }
 
 /// <summary>What a replica must know of an operation that it applies without running it.</summary>
-/// <remarks>Encoded: effects (u8) ‖ count  ‖ topic*. An operation that has failed has no bytes.</remarks>
+/// <remarks>Encoded: effects (u8) ‖ count  ‖ topic*. An operation that has failed without writes has no bytes.</remarks>
 /// <param name="Topics">The <see cref="GrainOperation.Topics"/>, which wake subscribers.</param>
 internal readonly record struct OperationNotes(OperationEffects Effects, IReadOnlyCollection<string> Topics)
 {

@@ -75,6 +75,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             // The item of such a poll would stay first in its queue for ever. Without an outcome, it is postponed.
             if (WorkScheduler.IsPoll(operation))
                 throw;
+            State.RollbackTo(call.Start);
             ordered.OnFailed(failure);
             tried = CompleteFailure(call, ResultOf(call, operation, failure));
         }
@@ -356,9 +357,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     private TriedCall Encode(RunningCall call, OperationResult result)
     {
+        var changes = State.ChangesSince(call.Start);
         _notes.ResetWrittenCount();
-        call.Ordered!.Notes.Write(_notes);
-        return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, State.ChangesSince(call.Start));
+        if (result.Status == ExecutionStatus.Done || changes is not [])
+            call.Ordered!.Notes.Write(_notes);
+        return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, changes);
     }
 
     private OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>
