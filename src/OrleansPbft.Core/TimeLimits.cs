@@ -57,15 +57,15 @@ internal static class TimeLimits
     /// <summary>How much of a replica's time an idle peer may use at once for its other messages.</summary>
     public static readonly TimeSpan MessageBurst = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The longest wait for a client after its last charge.</summary>
+    /// <summary>The longest wait for a client after its last charge, unless the work itself took longer.</summary>
     public static readonly TimeSpan ClientThrottle = TimeSpan.FromSeconds(5);
 
     /// <summary>The longest wait that one charge causes for a peer, unless the work itself took longer.</summary>
     public static readonly TimeSpan PeerThrottle = 2 * ClientThrottle;
 
     /// <summary>
-    /// A peer's waits for several charges add up to at most this multiple of the longest single wait. They must add up, or a
-    /// peer could submit many costly requests before the first is charged, and wait only once for all of them.
+    /// A peer's waits for several charges add up to at most this multiple of the longest single wait. They must add up,
+    /// or a peer could submit many costly requests before the first is charged, and wait only once for all of them.
     /// </summary>
     public const int MaxThrottles = 4;
 

@@ -6,7 +6,7 @@ namespace OrleansPbft.Client;
 /// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read (ADR
 /// 0032). The users of the key take turns. The lock of the owning dispatcher guards the queue.
 /// </summary>
-/// <param name="timer">Is set for when a paced user may call again.</param>
+/// <param name="timer">Is set for when a paused user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
 internal sealed class CallQueue<TCall>(
     Func<ClientContext> context,

@@ -11,6 +11,9 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     private readonly Dictionary<ClientId, Instant> _paused = []; // as the leader knows it
     private readonly List<ClientId> _checked = [];
 
+    /// <summary>True if the replica had neither a job nor a batch under way after its last iteration.</summary>
+    public bool IsIdle { get; private set; }
+
     public void OnStepping(in Input input)
     {
         if (input.Kind == InputKind.Request)
@@ -35,6 +38,9 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
         else if (effect.Kind == EffectKind.AnswerRead)
             shares.OnAnswered(effect.ReadReplyMessage.Client, now);
     }
+
+    public void OnIterationEnded() =>
+        IsIdle = replica.FindAccepted(replica.LastExecuted.Next) is null && ((IReplicaState)replica).RunningJob is null;
 
     /// <summary>Begins, renews and shortens the pauses of clients, before the leader's round at the same time.</summary>
     /// <param name="overdrawn">The throttled clients of whose pauses the leader may not know.</param>

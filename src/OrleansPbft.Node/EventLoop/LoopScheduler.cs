@@ -60,6 +60,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     private TimeSpan _requestTime; // spent on the current request
     private TimeSpan _uncharged; // spent on the current envelope
 
+    // A round lasts from the end of the last batch, or of the replica's idleness, to the end of the next batch.
+    private long _roundBegan = context.Clock.Time.GetTimestamp();
+    private TimeSpan _accounted; // the part of the round that belongs to particular requests and reads
+
     // The time recently spent on batches and checkpoints, and the time recently spent on executing requests.
     private TimeSpan _overhead;
     private TimeSpan _execution = MaxIteration;
@@ -80,8 +84,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     public bool IsIterationOver => _time.GetElapsedTime(_began) >= MaxIteration;
 
-    public void BeginIteration()
+    public void BeginIteration(bool wasIdle)
     {
+        if (wasIdle)
+            BeginRound();
         _began = _switchedAt = _time.GetTimestamp();
         _current = default;
         _batches = 0;
@@ -122,8 +128,14 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         NoteCost(payer, _uncharged);
         if (!bill.IsFree)
         {
+            // A long read on this thread counts twice, because it also delays the votes of all other clients' batches.
             if (bill.HasAnsweredRead)
-                ChargeRead(payer.Client, _uncharged, bill.Bytes);
+                ChargeRead(
+                    payer.Client,
+                    _uncharged,
+                    bill.Bytes,
+                    TimeSpans.Max(default, _uncharged - TimeLimits.ThinkTime)
+                );
             else
                 shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
@@ -148,6 +160,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     public IterationCost EndIteration(int effects)
     {
         SwitchTo(default);
+        if (_batches > 0)
+            BeginRound();
         foreach (var (account, caused) in _causes)
             shares.Charge(account, _spent[(int)WorkloadKind.Sending] * caused / Math.Max(1, effects));
         _overhead += _spent[(int)WorkloadKind.Batch] + _spent[(int)WorkloadKind.Checkpoint];
@@ -255,6 +269,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (ended.Job is not ReadJob job)
         {
             _trialTimes = ended.Times;
+            foreach (var took in ended.Times.Values)
+                _accounted += took;
             return;
         }
 
@@ -265,8 +281,11 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         }
     }
 
-    private void ChargeRead(ClientId client, TimeSpan took, long bytes) =>
-        shares.Clients.Charge(client, took, TimeShares.CostOfBytes(bytes));
+    private void ChargeRead(ClientId client, TimeSpan took, long bytes, TimeSpan surcharge = default)
+    {
+        _accounted += took;
+        shares.Clients.Charge(client, took, surcharge + TimeShares.CostOfBytes(bytes));
+    }
 
     /// <summary>Charges for a request's execution, and for its trial.</summary>
     private void ChargeRequest(Request request, WorkloadKind kind)
@@ -274,9 +293,11 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         var client = request.Id.Client;
         NoteCost(Account.Of(client), _requestTime);
         _trialTimes.Remove(request.Id, out var trial);
-        var took = _requestTime + trial;
-        _execution += took;
-        var surcharge = SurchargeFor(took) + TimeShares.CostOfOrdering(request, _outcomeBytes);
+        _accounted += _requestTime;
+        var execution = _requestTime + trial;
+        _execution += execution;
+        var took = execution + TakeFromRound(execution);
+        var surcharge = SurchargeFor(execution) + TimeShares.CostOfOrdering(request, _outcomeBytes);
         (_requestTime, _outcomeBytes) = (default, default);
         if (kind == WorkloadKind.ScheduledWork)
         {
@@ -301,6 +322,23 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         if (isEarly && shares.Clients.Charge(sender, took, SurchargeFor(took)) > TimeSpan.Zero)
             Overdrawn.Add(sender);
         return true;
+    }
+
+    private void BeginRound() => (_roundBegan, _accounted) = (_time.GetTimestamp(), TimeSpan.Zero);
+
+    /// <summary>Returns a request's part of the time in which its batch has waited for other replicas or for the disk.</summary>
+    /// <remarks>
+    /// That part is at most the request's own time. So it covers slower replicas, and those that try a draft after the
+    /// others, but neither a slow network nor a faulty primary can make a cheap request costly.
+    /// </remarks>
+    private TimeSpan TakeFromRound(TimeSpan execution)
+    {
+        var part = TimeSpans.Min(
+            execution,
+            TimeSpans.Max(TimeSpan.Zero, _time.GetElapsedTime(_roundBegan) - _accounted)
+        );
+        _accounted += part;
+        return part;
     }
 
     /// <remarks>

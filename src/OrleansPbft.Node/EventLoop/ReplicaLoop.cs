@@ -317,7 +317,7 @@ internal sealed class ReplicaLoop
                 _observer.OnStepped(began, default, _output.Buffer.Effects);
             }
 
-            _scheduler.BeginIteration();
+            _scheduler.BeginIteration(wasIdle: _clients.IsIdle);
             if (Leader.TryReplace(began))
                 StepInput(new(Input.LeaderReplaced, default, _clock.Now));
             TellWallClock();
@@ -528,6 +528,7 @@ internal sealed class ReplicaLoop
         _observer.OnPerformed();
         _sender.Flush(now);
         _observer.OnIterated(_scheduler.EndIteration(effects));
+        _clients.OnIterationEnded();
     }
 
     private void Perform(Instant now, in Effect effect)

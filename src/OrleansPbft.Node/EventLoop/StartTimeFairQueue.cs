@@ -90,6 +90,7 @@ internal sealed class StartTimeFairQueue : Flow
         return Instant.Min(eligibleAt, Instant.Min(first.BackloggedUntil(now), now.Plus(Recheck)));
     }
 
+    /// <summary>True while another flow is backlogged.</summary>
     public bool IsContended(Flow flow, Instant now) => FindFirst(flow, now) is not null;
 
     /// <summary>True if a new flow would be treated like this one.</summary>

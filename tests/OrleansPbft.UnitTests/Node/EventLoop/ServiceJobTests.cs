@@ -49,6 +49,27 @@ public sealed class ServiceJobTests : IDisposable
     }
 
     [Theory]
+    [InlineData(4, 0, false)]
+    [InlineData(4, 1000, true)]
+    [InlineData(1, 1000, false)]
+    public void The_wait_for_other_replicas_at_most_doubles_what_a_request_costs(
+        int calls,
+        int waited,
+        bool isThrottled
+    )
+    {
+        Deliver(Make.Read(1, client: 1, "0"));
+        RunJobs(); // leaves the replica idle, so that the round begins with the draft
+        MakeFirstClientBusy();
+
+        Try(Make.Request(1, client: 2, operations: [.. Enumerable.Repeat("30", calls)]));
+        _time.Advance(TimeSpan.FromMilliseconds(waited));
+        Commit(accepted: calls);
+
+        Assert.Equal(isThrottled, IsThrottled(2));
+    }
+
+    [Theory]
     [InlineData("+0", true)]
     [InlineData("0", false)]
     public void The_end_of_a_batch_with_a_poll_is_charged_to_scheduled_work(string operation, bool isCharged)

@@ -84,7 +84,7 @@ public sealed class TimeShareTests
 
     [Theory]
     [InlineData(false, 0.9, 1)]
-    [InlineData(true, 0.42, 0.5)]
+    [InlineData(true, 0.22, 0.28)]
     public void A_client_with_costly_reads_is_limited_only_while_another_client_is_busy(
         bool isOtherBusy,
         double least,
