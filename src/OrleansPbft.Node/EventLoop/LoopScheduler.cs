@@ -128,14 +128,8 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         NoteCost(payer, _uncharged);
         if (!bill.IsFree)
         {
-            // A long read on this thread counts twice, because it also delays the votes of all other clients' batches.
             if (bill.HasAnsweredRead)
-                ChargeRead(
-                    payer.Client,
-                    _uncharged,
-                    bill.Bytes,
-                    TimeSpans.Max(default, _uncharged - TimeLimits.ThinkTime)
-                );
+                ChargeRead(payer.Client, _uncharged, bill.Bytes);
             else
                 shares.Charge(payer, _uncharged + TimeShares.CostOfBytes(bill.Bytes) + bill.Surcharge);
             if (bill.Effects > 0)
@@ -281,10 +275,15 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         }
     }
 
-    private void ChargeRead(ClientId client, TimeSpan took, long bytes, TimeSpan surcharge = default)
+    /// <remarks>
+    /// Long reads count twice. All replicas execute an ordered request at the same time, but with reads a client can
+    /// block one replica after another, and each time delay the whole cluster.
+    /// </remarks>
+    private void ChargeRead(ClientId client, TimeSpan took, long bytes)
     {
         _accounted += took;
-        shares.Clients.Charge(client, took, surcharge + TimeShares.CostOfBytes(bytes));
+        var excess = TimeSpans.Max(TimeSpan.Zero, took - TimeLimits.ThinkTime);
+        shares.Clients.Charge(client, took, excess + TimeShares.CostOfBytes(bytes));
     }
 
     /// <summary>Charges for a request's execution, and for its trial.</summary>
