@@ -26,6 +26,16 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
     private Flow _scheduledWork = new();
     private int _pruneAt = MinPruned;
 
+    /// <summary>How many keys and organisations are remembered.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_gate)
+                return _keys.Count + _organisations.Count;
+        }
+    }
+
     /// <summary>How long a silo should wait before it polls for scheduled work; zero or less if it need not.</summary>
     public TimeSpan ScheduledWorkDelay
     {
@@ -155,7 +165,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
         HashSet<StartTimeFairQueue> used = [];
         foreach (var (client, key) in _keys)
         {
-            if (key.Organisation.MayForget(key, now))
+            if (key.Organisation.TryForget(key, now))
                 _keys.Remove(client);
             else
                 used.Add(key.Organisation);
@@ -163,7 +173,7 @@ internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? or
 
         foreach (var (id, organisation) in _organisations)
         {
-            if (!used.Contains(organisation) && _root.MayForget(organisation, now))
+            if (!used.Contains(organisation) && _root.TryForget(organisation, now))
                 _organisations.Remove(id);
         }
 

@@ -18,6 +18,7 @@ internal sealed class StartTimeFairQueue : Flow
     /// </summary>
     private const double MinShare = 0.45;
 
+    /// <summary>Limits the time that finding the least tag takes. Further flows are throttled, but throttle nobody.</summary>
     private const int MaxActive = 32;
 
     /// <summary>After each so many long turns, the other flows get the time of one turn to show that they are busy.</summary>
@@ -93,8 +94,14 @@ internal sealed class StartTimeFairQueue : Flow
     /// <summary>True while another flow is backlogged.</summary>
     public bool IsContended(Flow flow, Instant now) => FindFirst(flow, now) is not null;
 
-    /// <summary>True if a new flow would be treated like this one.</summary>
-    public bool MayForget(Flow flow, Instant now) => flow.FinishTag <= now.Plus(_lead) && !_active.Contains(flow);
+    /// <summary>Forgets a flow, unless it is backlogged or ahead of the virtual time.</summary>
+    public bool TryForget(Flow flow, Instant now)
+    {
+        var isIdle = flow.FinishTag <= now.Plus(_lead) && flow.BackloggedUntil(now) <= now;
+        if (isIdle)
+            _active.Remove(flow);
+        return isIdle;
+    }
 
     /// <summary>
     /// A pause of the process is measured as somebody's work, so the wait is limited. But it may last as long as a job, or

@@ -29,6 +29,19 @@ public sealed class ClientShareTests
     }
 
     [Fact]
+    public void Keys_that_have_left_are_forgotten()
+    {
+        for (var key = 100; key < 20_000; key++)
+        {
+            _shares.OnArrived(Make.Client(key));
+            _shares.Charge(Make.Client(key), Millisecond);
+            _time.Advance(1000 * Millisecond);
+        }
+
+        Assert.InRange(_shares.Count, 0, 10_000);
+    }
+
+    [Fact]
     public void No_client_is_throttled_once_the_busy_client_has_left()
     {
         Call(times: 500);
