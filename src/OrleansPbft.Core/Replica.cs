@@ -119,6 +119,9 @@ internal sealed class Replica : IReplicaState
     /// <summary>How many requests wait to be executed.</summary>
     public int Pending => _requests.Count;
 
+    /// <summary>The clients of the <see cref="Pending"/> requests, in no fixed order.</summary>
+    public IEnumerable<ClientId> PendingClients => _requests.Clients;
+
     /// <summary>How many sequence numbers were proposed or voted on, and are not executed yet.</summary>
     public int InFlight =>
         (int)Math.Max(0, _agreement.Log.HighestOpen.Value - SequenceNumber.Max(LastExecuted, StableCheckpoint).Value);

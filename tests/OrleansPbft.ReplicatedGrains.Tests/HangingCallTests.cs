@@ -252,6 +252,27 @@ public sealed class HangingCallTests : IDisposable
         Assert.Equal(0, _log.Collector.Count);
     }
 
+    [Fact]
+    public async Task An_abandoned_read_that_goes_on_holds_up_no_trial_and_its_method_is_not_read_meanwhile()
+    {
+        var read = ReadOf(MayHang("a"));
+        var slow = await HangAsync(read);
+        read.DelaysBatch = true;
+
+        _time.Advance(TimeLimits.BatchBehindRead + (2 * Tick));
+
+        Assert.NotNull(await slow.Ended.InTime());
+        Assert.Null(await RunAsync(TrialOf(MayHang("b", hangs: false))));
+        Assert.Contains(
+            "An abandoned read",
+            await RunAsync(ReadOf(MayHang("b", hangs: false))),
+            StringComparison.Ordinal
+        );
+        slow.Released.SetResult();
+        (await slow.Entered.Task).Join();
+        Assert.Null(await RunAsync(ReadOf(MayHang("b", hangs: false))));
+    }
+
     [Theory]
     [InlineData(999, false)]
     [InlineData(1000, true)]

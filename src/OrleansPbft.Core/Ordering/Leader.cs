@@ -25,6 +25,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private DraftOrder _draftOrder = new();
     private EndorsedServices _services;
     private Batch? _draft; // the batch for _next while replicas try its calls; nothing else is proposed meanwhile
+    private Instant _draftedAt;
+    private SequenceNumber _lastSlow; // the last proposal of this view whose trial had a call of seconds
     private View _view;
     private Instant _viewBeganAt;
     private bool _leads;
@@ -96,6 +98,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         {
             _draft = null;
             _draftOrder.OnEndorsed(endorsed, _services);
+            if (_now.Since(_draftedAt) >= 2 * TimeLimits.TrialSlice)
+                _lastSlow = _next;
             Propose(endorsed, output);
         }
 
@@ -166,7 +170,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _known.Clear();
             _outstanding.Clear();
             _window = new(_options);
-            (_draft, _draftOrder) = (null, new());
+            (_draft, _draftOrder, _lastSlow) = (null, new(), SequenceNumber.Zero);
             _burst = null;
             _lastTook = _options.MaxBatchDelay;
         }
@@ -247,6 +251,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         if (!_leads || _draft is not null || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
             return false;
         if (_next > _stableCheckpoint.Plus(_options.LogWindow))
+            return false;
+
+        // A trial is charged when its batch is executed. Until then, the same organisation could get the next turn too.
+        if (_lastExecuted < _lastSlow)
             return false;
         if (Queued == 0) // pad with empty batches
             return _next <= _nullRequested || (_next <= _requestedCheckpoint && IsDue(_mayPadAt, output));
@@ -356,7 +364,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     /// </summary>
     private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
     {
-        _draft = Encode(_draftOrder.Sort(requests, _services));
+        (_draft, _draftedAt) = (Encode(_draftOrder.Sort(requests, _services)), _now);
         var draft = new Draft(_view, _next, _draft, self);
         var isLarge = _services.CountTried(_draft) >= _options.LargeDraftCalls;
         output.Add(isLarge ? Effect.Send(self, draft) : Effect.Broadcast(draft));

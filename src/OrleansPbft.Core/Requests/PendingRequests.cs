@@ -11,6 +11,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
 
     public int Count => _byId.Count;
 
+    public IEnumerable<ClientId> Clients => _byClient.Keys;
+
     public bool Contains(RequestId id) => _byId.ContainsKey(id);
 
     /// <summary>Returns true when there is room for one more request of a client.</summary>

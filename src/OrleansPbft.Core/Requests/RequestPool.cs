@@ -21,6 +21,8 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     public int Count => _pending.Count;
 
+    public IEnumerable<ClientId> Clients => _pending.Clients;
+
     public override Instant NextDue =>
         !MayForward ? Instant.Never
         : IsPrimary ? _queue.NextDue

@@ -48,6 +48,14 @@ internal sealed class ClientWatcher(Replica replica, ClientShares shares)
     {
         foreach (var client in overdrawn)
             _paused[client] = default;
+
+        // An organisation's other keys are throttled too, although they have not had a turn yet.
+        if (overdrawn.Count > 0)
+        {
+            foreach (var client in replica.PendingClients)
+                _paused.TryAdd(client, default);
+        }
+
         _checked.Clear();
         _checked.AddRange(_paused.Keys);
         foreach (var client in _checked)

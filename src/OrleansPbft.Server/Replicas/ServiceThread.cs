@@ -10,7 +10,8 @@ namespace OrleansPbft.Server;
 /// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
 /// every platform. The watchdog abandons a job that takes too long. If the disk was to blame, the job then ends at its
 /// next row. Only a call that goes on even so hangs. .NET cannot stop its thread, so the next job gets a new thread,
-/// and the <see cref="CallQuarantine"/> keeps such threads from piling up.
+/// and the <see cref="CallQuarantine"/> keeps such threads from piling up. One abandoned read at a time is left
+/// behind at once, because a batch waits for it, and trusted code may run for seconds before it reads a row.
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceThread
 {
@@ -21,6 +22,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     private readonly object _gate = new(); // guards the next two fields
     private WatchedJob? _next;
     private bool _hasThread;
+    private WatchedJob? _abandonedRead; // whose thread was left behind, until it returns or hangs
 
     /// <summary>
     /// Tells whether a debugger is attached. A call may then wait at a breakpoint, or be ended by the stop button.
@@ -87,7 +89,8 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private int _position;
         private CallName? _call; // null until the operation reaches the application's code
         private Incident? _hang;
-        private bool _hasEnded;
+        private bool _hasEnded; // as the replica knows it
+        private bool _isWatched = true; // until the job returns or hangs
         private long _tickedAt;
 
         // These are sums of ticks.
@@ -112,6 +115,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             job.Run(this);
             lock (_gate)
             {
+                StopWatching();
                 if (_hang is not null)
                     owner._quarantine.OnReturned(_hang);
                 if (_hasEnded)
@@ -144,6 +148,8 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             {
                 if (owner._quarantine.FindRefusal(call, isRead: job is ReadJob) is { } refusal)
                     job.Abandon(refusal);
+                else if (job is ReadJob && owner._abandonedRead?._call?.Method == call.Method)
+                    job.Abandon("An abandoned read of this method is still running.");
                 if (job.Problem is not null)
                     throw new CallAbandonedException();
                 if (_marksCalls)
@@ -164,15 +170,25 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                 return;
             try
             {
-                if (_hasEnded || owner.IsDebugged() || time.GetElapsedTime(_tickedAt) < TimeLimits.WatchdogTick / 2)
+                if (!_isWatched || owner.IsDebugged() || time.GetElapsedTime(_tickedAt) < TimeLimits.WatchdogTick / 2)
                     return;
+                var isAbandonedRead = job is ReadJob { Problem: not null, DelaysBatch: true };
                 CountTick();
                 _tickedAt = time.GetTimestamp();
-                if (_callTime <= TimeLimits.Call + TimeLimits.HangGrace)
+                if (_callTime > TimeLimits.Call + TimeLimits.HangGrace)
+                {
+                    StopWatching();
+                    _hang = _call is { } call ? owner._quarantine.OnHung(call) : null;
+                }
+                else if (!isAbandonedRead || Interlocked.CompareExchange(ref owner._abandonedRead, this, null) != null)
+                {
+                    return;
+                }
+
+                if (_hasEnded)
                     return;
                 Invariant.Require(job.Problem is not null, "a thread that is left behind reads no row");
                 _hasEnded = true;
-                _hang = _call is { } call ? owner._quarantine.OnHung(call) : null;
                 owner._quarantine.Unmark(owner._replica);
             }
             finally
@@ -182,6 +198,12 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
 
             owner.LeaveThreadBehind();
             onEnded();
+        }
+
+        private void StopWatching()
+        {
+            _isWatched = false;
+            Interlocked.CompareExchange(ref owner._abandonedRead, null, this);
         }
 
         /// <summary>Abandons the job if its time is up. That waits for the row which the job is reading.</summary>

@@ -11,6 +11,9 @@ internal sealed record Load(double Work, int Calls = 1, double Pause = 0)
 {
     public bool IsRead { get; init; }
 
+    /// <summary>True for the keys of one organisation. Each other key is its own.</summary>
+    public bool IsOfOrganisation { get; init; }
+
     public double StartsAt { get; init; }
 
     public int InFlight { get; init; } = 1;
@@ -51,7 +54,13 @@ internal sealed class SharedCluster
     /// <summary>Returns what each client gets once the bursts are used up.</summary>
     public static Outcome[] Run(params Load[] loads)
     {
-        using var cluster = new DraftCluster(seed: 4, static () => new Service(), Call);
+        HashSet<ClientId> organisation = [];
+        using var cluster = new DraftCluster(seed: 4, () => new Service(organisation), Call);
+        organisation.UnionWith(
+            from load in loads.Index()
+            where load.Item.IsOfOrganisation
+            select cluster.Wire.ClientOf(load.Index)
+        );
         var (warmUp, measured) = loads is [{ Work: < 100 }] ? (1, 4) : (4, 25); // these have an even pace
         return new SharedCluster(cluster, loads).Measure(warmUp, measured);
     }
@@ -114,8 +123,17 @@ internal sealed class SharedCluster
         });
     }
 
-    private sealed class Service() : FakeEndorsedService("Shared/1")
+    private sealed class Service(HashSet<ClientId> organisation) : FakeEndorsedService("Shared/1"), IClientList
     {
+        public int PermanentClients => 1;
+
+        public void SetPermanent(IEnumerable<(ClientId Client, string Name)> clients) =>
+            throw new NotSupportedException("This cluster has no configuration.");
+
+        public ClientId AllowedBy(ClientId client) => organisation.Contains(client) ? new(UInt128.MaxValue) : default;
+
+        public bool Allows(ClientId client) => true;
+
         public override bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual("poll"u8);
 
         protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) => [];

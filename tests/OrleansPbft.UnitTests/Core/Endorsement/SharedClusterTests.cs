@@ -58,6 +58,16 @@ public sealed class SharedClusterTests
     public void A_busy_client_keeps_a_quarter_beside_an_attacker(string busy, params string[] attacks) =>
         AssertKeeps(0.25, busy, attacks);
 
+    [Fact]
+    public void The_keys_of_one_organisation_get_one_long_turn_together()
+    {
+        var key = new Load(Work: 8000) { IsOfOrganisation = true };
+
+        var light = SharedCluster.Run([Loads["light"] with { StartsAt = 1500 }, .. Enumerable.Repeat(key, 7)])[0];
+
+        Assert.InRange(light.Slowest, TimeSpan.Zero, TimeSpan.FromSeconds(10));
+    }
+
     private static Outcome AssertKeeps(double share, string busy, params string[] others)
     {
         var alone = SharedCluster.Run(Loads[busy] with { StartsAt = 0 })[0];
