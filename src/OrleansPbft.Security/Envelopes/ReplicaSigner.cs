@@ -33,6 +33,7 @@ internal sealed class ReplicaSigner(
     /// </summary>
     public byte[] Sign(IPeerMessage message)
     {
+        ArgumentNullException.ThrowIfNull(message);
         RequireOwn(message.Sender);
         message = message.SignNested(Sign);
         var payload = message.Payload;

@@ -30,6 +30,8 @@ internal sealed record JournalReport
 
     /// <summary>Obsolete segments and incomplete temporary files.</summary>
     public IReadOnlyList<string> Leftovers { get; init; } = [];
+
+    public long Records => Segments.Sum(static segment => segment.Records);
 }
 
 /// <summary>Describes one segment file for display.</summary>
