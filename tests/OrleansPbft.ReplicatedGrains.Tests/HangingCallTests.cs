@@ -274,6 +274,27 @@ public sealed class HangingCallTests : IDisposable
     }
 
     [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task A_crash_is_blamed_on_an_abandoned_read_until_that_has_returned(bool hasReturned)
+    {
+        var read = ReadOf(MayHang("a"));
+        var slow = await HangAsync(read);
+        read.DelaysBatch = true;
+        _time.Advance(TimeLimits.BatchBehindRead + (2 * Tick));
+        await RunAsync(TrialOf(MayHang("b", hangs: false)));
+        if (hasReturned)
+        {
+            slow.Released.SetResult();
+            (await slow.Entered.Task).Join();
+        }
+
+        Restart();
+
+        Assert.Equal(hasReturned ? 0 : 1, _log.Collector.Count);
+    }
+
+    [Theory]
     [InlineData(999, false)]
     [InlineData(1000, true)]
     public async Task After_a_second_a_trial_skips_its_further_requests(int milliseconds, bool skips)
@@ -386,8 +407,8 @@ public sealed class HangingCallTests : IDisposable
             new CallName("A.Crash", "a", new(1), "ada@bank"),
             new CallName("A.Hang", "a", new(1))
         );
-        _quarantine.Mark(new(0), JobOf(Way.Call), (0, crashing));
-        _quarantine.Mark(new(1), JobOf(Way.Call), (0, crashing));
+        _quarantine.Mark(0, JobOf(Way.Call), (0, crashing));
+        _quarantine.Mark(1, JobOf(Way.Call), (0, crashing));
         _quarantine.OnHung(hanging);
         _quarantine.OnHung(hanging);
         Restart();

@@ -106,16 +106,16 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
 
     /// <summary>Notes what a replica is about to run, in case the process ends.</summary>
     /// <inheritdoc cref="CrashMarker.Write"/>
-    public void Mark(ReplicaId replica, ServiceJob job, (int Position, CallName Name)? running = null)
+    public void Mark(int region, ServiceJob job, (int Position, CallName Name)? running = null)
     {
         lock (_gate)
-            UseFiles(() => _marker?.Write(replica, job, running));
+            UseFiles(() => _marker?.Write(region, job, running));
     }
 
-    public void Unmark(ReplicaId replica)
+    public void Unmark(int region)
     {
         lock (_gate)
-            UseFiles(() => _marker?.Clear(replica));
+            UseFiles(() => _marker?.Clear(region));
     }
 
     /// <summary>Adds an incident, and refuses such calls at least until <see cref="OnReturned"/> gets it.</summary>

@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// <para>The file is never flushed, because the operating system keeps the writes of a process that ends. It is not
 /// mapped into memory, because an error of the disk would then end the process.</para>
-/// <para>Each replica has a region, which begins with an <see cref="IncidentKind"/>, or with zero if it is empty.</para>
+/// <para>Each replica has a region for its job, and a <see cref="SecondRegionOf"/>. A region begins with an <see cref="IncidentKind"/>, or with zero if it is empty.</para>
 /// </remarks>
 internal sealed class CrashMarker(string path) : IDisposable
 {
@@ -19,15 +19,18 @@ internal sealed class CrashMarker(string path) : IDisposable
     private readonly SafeFileHandle _file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite);
     private readonly BinaryWriter _writer = new(new MemoryStream());
 
+    /// <summary>The region for an abandoned read that still runs beside the replica's job.</summary>
+    public static int SecondRegionOf(ReplicaId replica) => ClusterSize.MaxReplicas + replica.Index;
+
     /// <summary>Returns an incident for each mark in the file.</summary>
     /// <exception cref="IOException">The file is damaged, or cannot be read.</exception>
     /// <exception cref="FormatException">The file is damaged.</exception>
     public IEnumerable<Incident> Read(DateTimeOffset now)
     {
         var region = new byte[RegionBytes];
-        for (var replica = 0; replica < ClusterSize.MaxReplicas; replica++)
+        for (var index = 0; index < 2 * ClusterSize.MaxReplicas; index++)
         {
-            var length = RandomAccess.Read(_file, region, replica * RegionBytes);
+            var length = RandomAccess.Read(_file, region, index * RegionBytes);
             using var reader = new BinaryReader(new MemoryStream(region, 0, length));
             var kind = length == 0 ? default : (IncidentKind)reader.ReadByte();
             if (kind is not (IncidentKind.CrashInTrial or IncidentKind.CrashInRead))
@@ -48,7 +51,7 @@ internal sealed class CrashMarker(string path) : IDisposable
     }
 
     /// <param name="running">The call that the job is about to run; null to mark only the job.</param>
-    public void Write(ReplicaId replica, ServiceJob job, (int Position, CallName Name)? running)
+    public void Write(int region, ServiceJob job, (int Position, CallName Name)? running)
     {
         var bytes = (MemoryStream)_writer.BaseStream;
         bytes.SetLength(0);
@@ -71,10 +74,10 @@ internal sealed class CrashMarker(string path) : IDisposable
             _writer.Write(trial.Draft.Digest.ToHex());
         }
 
-        RandomAccess.Write(_file, bytes.GetBuffer().AsSpan(0, (int)bytes.Length), replica.Index * RegionBytes);
+        RandomAccess.Write(_file, bytes.GetBuffer().AsSpan(0, (int)bytes.Length), region * RegionBytes);
     }
 
-    public void Clear(ReplicaId replica) => RandomAccess.Write(_file, "\0"u8, replica.Index * RegionBytes);
+    public void Clear(int region) => RandomAccess.Write(_file, "\0"u8, region * RegionBytes);
 
     public void ClearAll() => RandomAccess.SetLength(_file, 0);
 

@@ -98,6 +98,8 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private TimeSpan _callTime;
         private TimeSpan _batchDelay;
 
+        private int SecondRegion => CrashMarker.SecondRegionOf(owner._replica);
+
         public bool IsOverdue =>
             (monitor.IsOverdue || time.GetElapsedTime(_beganAt) >= TimeLimits.TrialSlice) && !owner.IsDebugged();
 
@@ -109,7 +111,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             lock (_gate)
             {
                 if (!owner.IsDebugged())
-                    owner._quarantine.Mark(owner._replica, job);
+                    owner._quarantine.Mark(owner._replica.Index, job);
             }
 
             job.Run(this);
@@ -122,7 +124,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                     return false;
                 _hasEnded = true;
                 EndCall();
-                owner._quarantine.Unmark(owner._replica);
+                owner._quarantine.Unmark(owner._replica.Index);
             }
 
             onEnded();
@@ -153,7 +155,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                 if (job.Problem is not null)
                     throw new CallAbandonedException();
                 if (_marksCalls)
-                    owner._quarantine.Mark(owner._replica, job, (_position, call));
+                    owner._quarantine.Mark(owner._replica.Index, job, (_position, call));
                 _call = call;
                 _callTime = TimeSpan.Zero;
             }
@@ -189,7 +191,9 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                     return;
                 Invariant.Require(job.Problem is not null, "a thread that is left behind reads no row");
                 _hasEnded = true;
-                owner._quarantine.Unmark(owner._replica);
+                if (_isWatched)
+                    owner._quarantine.Mark(SecondRegion, job, _call is { } left ? (_position, left) : null);
+                owner._quarantine.Unmark(owner._replica.Index);
             }
             finally
             {
@@ -203,7 +207,10 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private void StopWatching()
         {
             _isWatched = false;
-            Interlocked.CompareExchange(ref owner._abandonedRead, null, this);
+            if (owner._abandonedRead != this)
+                return;
+            owner._quarantine.Unmark(SecondRegion);
+            Volatile.Write(ref owner._abandonedRead, null);
         }
 
         /// <summary>Abandons the job if its time is up. That waits for the row which the job is reading.</summary>
