@@ -12,7 +12,8 @@ internal static class SimulatorProgram
         var root = new RootCommand("Runs whole clusters in one process, on virtual time.")
         {
             SimulateCommand.Create(io),
-            GrainsCommand.Create(io),
+            GrainCommands.CreateGrains(io),
+            GrainCommands.CreateRetries(io),
             CostCommand.Create(io),
             GeneralsCommand.Create(io),
         };
