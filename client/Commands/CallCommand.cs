@@ -17,7 +17,7 @@ internal static class CallCommand
         var id = command.AddOption<string?>(
             "--id",
             "name",
-            "A name for this call. The same call with the same name is executed only once, by default within a day."
+            "The call's id. A repetition with it gets the first result or failure, by default for a day."
         );
         command.Add(context.Receipt.Option);
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));
@@ -52,9 +52,12 @@ internal static class CallCommand
                     GrainArgument.Of(parameter.Name, Read(word, parameter.Type))
                 )
                 .ToArray();
-            var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
-                new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
-                called.IsReadOnly,
+            var client = new GrainClient(context.Receipt.Track(grains.Client, parse));
+            var call = new GrainCall(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id));
+            var answer = await CallRetry.RunAsync(
+                call.Id,
+                () => client.AskAsync(call, called.IsReadOnly, cancelled),
+                TimeProvider.System,
                 cancelled
             );
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);

@@ -13,6 +13,9 @@ public interface IPbftClient
     /// </summary>
     internal IPbftClient Signer => this;
 
+    /// <summary>The clock by which <see cref="CallRetry"/> waits. Ask the <see cref="Signer"/>.</summary>
+    internal TimeProvider Time => TimeProvider.System;
+
     /// <summary>True if <see cref="QueryAsync"/> has its reads ordered, so that they get receipts.</summary>
     internal bool OrdersReads => false;
 

@@ -28,9 +28,12 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
 
     /// <summary>
     /// Whether the operations may have been executed, or may still be. False means that they were not and never will
-    /// be.
+    /// be. For a grain call with an id, this covers all attempts with that id (see <c>pbft docs retries</c>).
     /// </summary>
     public bool MayHaveExecuted { get; } = mayHaveExecuted;
+
+    /// <summary>True if this is the outcome of a call's id, and not only that of one attempt.</summary>
+    internal bool IsFinal { get; set; }
 }
 
 /// <summary>Fewer than f + 1 replicas gave the same answer in time.</summary>
@@ -137,13 +140,23 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 }
 
 /// <summary>
-/// A call with this call id was executed, but for another grain or method, or with other arguments. The new call was
-/// not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first call may have been an attempt
-/// at the same work, by another version of the program.
+/// A call with this call id exists, but for another grain or method, or with other arguments. That call has succeeded
+/// or failed, and the new call was not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first
+/// call may have been an attempt at the same work, by another version of the program.
 /// </summary>
-/// <param name="message">Names the id.</param>
+/// <param name="message">Says what to do.</param>
 public sealed class PbftCallIdConflictException(string message)
-    : PbftException("call-id-conflict", message, mayHaveExecuted: true);
+    : PbftException("call-id-conflict", message, mayHaveExecuted: true)
+{
+    internal static PbftCallIdConflictException Of(string id) =>
+        new(
+            $"A call with the id {id} exists, with another method or other arguments. It may be an earlier attempt at the same work, "
+                + "so read the grain or its history to learn what it did."
+        )
+        {
+            IsFinal = true,
+        };
+}
 
 /// <summary>A query needs an index that is still being filled. Nothing changed. Try again later.</summary>
 /// <param name="message">Names the index, and says how far the fill has come.</param>
@@ -201,10 +214,9 @@ public sealed class PbftOperationException(ExecutionStatus status, string messag
                 "The bundle ended before this operation, so nothing changed. Send the operation again."
             ),
             ExecutionStatus.Done => result.Data,
-            ExecutionStatus.Rejected => throw new PbftOperationException(
-                result.Status,
-                System.Text.Encoding.UTF8.GetString(result.Data.Span)
-            ),
+            var status
+                when status == ExecutionStatus.Rejected || status == ExecutionStatus.Failed && !result.Data.IsEmpty =>
+                throw new PbftOperationException(result.Status, System.Text.Encoding.UTF8.GetString(result.Data.Span)),
             ExecutionStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
                 result.Data.IsEmpty
@@ -290,28 +302,37 @@ public sealed class PbftEventsExpiredException : PbftException
 }
 
 /// <summary>
-/// The relay of a signed call has not proven its outcome. The call may have run, and may still run until
-/// <see cref="ExpiresAt"/>, whatever the relay says. Pass <see cref="Token"/> to <c>SigningClient.ResendAsync</c>.
+/// A grain call with an id, or a signed call, has no final answer. It may have run, and may still run. Repeat it with
+/// the same <see cref="CallId"/>, and never with a new one (see <c>pbft docs retries</c>).
 /// </summary>
-/// <param name="token">See <see cref="Token"/>.</param>
-/// <param name="expiresAt">See <see cref="ExpiresAt"/>.</param>
-/// <param name="message">Says what the relay did.</param>
-/// <param name="inner">The cause.</param>
-public sealed class PbftOutcomeUnknownException(
-    string token,
-    DateTimeOffset expiresAt,
-    string message,
-    Exception? inner = null
-) : PbftException("outcome-unknown", message, mayHaveExecuted: true, inner)
+/// <remarks>The inner exception says how the last attempt ended, which tells nothing about other attempts.</remarks>
+public class PbftOutcomeUnknownException : PbftException
 {
-    /// <summary>The signed call, as a compact JWS. Whoever has it can read the arguments, and fetch the result.</summary>
-    public string Token { get; } = token;
+    /// <summary>Creates the exception.</summary>
+    /// <param name="callId">See <see cref="CallId"/>.</param>
+    /// <param name="message">Says how the last attempt ended, and what to do.</param>
+    /// <param name="inner">The failure of the last attempt.</param>
+    public PbftOutcomeUnknownException(string callId, string message, Exception? inner = null)
+        : this("outcome-unknown", callId, message, inner) { }
 
-    /// <summary>The time from which the replicas no longer run the call.</summary>
-    public DateTimeOffset ExpiresAt { get; } = expiresAt;
+    private protected PbftOutcomeUnknownException(string code, string callId, string message, Exception? inner)
+        : base(code, message, mayHaveExecuted: true, inner) => CallId = callId;
+
+    /// <summary>The call's id, for <c>WithCallId</c>. A signed call that was given none has a random one.</summary>
+    public string CallId { get; }
+
+    /// <summary>
+    /// The last attempt of a signed call, as a compact JWS for <c>SigningClient.ResendAsync</c>; null for other calls.
+    /// Whoever has it can read the arguments, and fetch the result.
+    /// </summary>
+    public string? Token { get; init; }
 }
 
-/// <summary>The cluster has proven that a signed call expired before its id was spent. Its token will never run.</summary>
+/// <summary>
+/// The agreed time has passed the expiry of a signed call's token, which will never run. That settles only this token,
+/// because another one with the same id may run. Make the call again with the same <see cref="PbftOutcomeUnknownException.CallId"/>.
+/// </summary>
+/// <param name="callId">See <see cref="PbftOutcomeUnknownException.CallId"/>.</param>
 /// <param name="message">Says what to do.</param>
-public sealed class PbftCallExpiredException(string message)
-    : PbftException("call-expired", message, mayHaveExecuted: false);
+public sealed class PbftCallExpiredException(string callId, string message)
+    : PbftOutcomeUnknownException("call-expired", callId, message, inner: null);

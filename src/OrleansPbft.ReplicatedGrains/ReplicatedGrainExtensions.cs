@@ -71,10 +71,11 @@ public static class ReplicatedGrainExtensions
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
     /// <remarks>
-    /// If you do not know whether a call was executed, repeat it with the same id. For a day by default, the replicas return the
-    /// first result and do not execute the call again. A different call with that id gets a
-    /// <see cref="PbftCallIdConflictException"/>. A call that failed has changed nothing, so repeating it executes it
-    /// again. Every call through the returned reference carries the id, so get a new reference for each call.
+    /// For a day by default, an id has one outcome. A repetition gets the first result or the first exception, and does not
+    /// run, so another try after a failure takes another id. If an attempt gets no final answer, the call is repeated up to
+    /// three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A different call with that id
+    /// gets a <see cref="PbftCallIdConflictException"/>. Every call through the returned reference carries the id, so get
+    /// a new reference for each call. See <c>pbft docs retries</c>.
     /// </remarks>
     /// <param name="grain">
     /// A reference from Orleans, from a client or from a <c>ReplicatedGrainTester</c>. This reference is not modified.

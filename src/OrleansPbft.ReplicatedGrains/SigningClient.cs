@@ -13,8 +13,9 @@ namespace OrleansPbft;
 /// or a grain's exception reaches the caller only with a verified receipt. Thread-safe.
 /// </summary>
 /// <remarks>
-/// A call without such a receipt throws a <see cref="PbftOutcomeUnknownException"/>, and a cancelled call may still
-/// run. A failure spends a call id too. Reads are ordered, and waiting for events is not supported.
+/// Each write has an id, by default a random one. Without such a receipt, the client signs the call again with that id,
+/// up to three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A cancelled call may
+/// still run. Reads are ordered, and waiting for events is not supported. See <c>pbft docs retries</c>.
 /// </remarks>
 /// <example>
 /// <code>
@@ -35,7 +36,7 @@ public sealed class SigningClient : IPbftClient
     /// <param name="key">The user's P-256 key, which need not be exportable. The caller disposes of it.</param>
     /// <param name="trusted">The cluster in any of its epochs, from a source other than the relay.</param>
     /// <param name="relay">The server that submits the calls.</param>
-    /// <param name="time">The clock for the calls' expiry; null for the system's.</param>
+    /// <param name="time">The clock for the calls' expiry and for the delays between attempts; null for the system's.</param>
     /// <exception cref="ArgumentException">An argument is null, or the key is of another curve.</exception>
     public SigningClient(ECDsa key, ClusterInfo trusted, ICallRelay relay, TimeProvider? time = null)
         : this(key, new VerifyingRelay(relay, trusted, time ?? TimeProvider.System))
@@ -70,6 +71,8 @@ public sealed class SigningClient : IPbftClient
 
     bool IPbftClient.OrdersReads => true;
 
+    TimeProvider IPbftClient.Time => _relay.Time;
+
     /// <summary>Signs the key's consent to a domain, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
     /// <param name="organisation">The name of the domain.</param>
     /// <returns>The consent.</returns>
@@ -77,13 +80,13 @@ public sealed class SigningClient : IPbftClient
     public KeyConsent CreateConsent(string organisation) => _signer.CreateConsent(organisation);
 
     /// <summary>
-    /// Sends a call whose outcome is unknown again, up to 12 hours after its expiry. The call runs only if it has
-    /// neither run nor expired. If it has failed, this throws the grain's exception.
+    /// Sends the token of a call whose outcome is unknown once more, up to 12 hours after its expiry. This signs nothing,
+    /// so the call runs only if it has neither run nor expired. If it has failed, this throws the grain's exception.
     /// </summary>
     /// <param name="token">The <see cref="PbftOutcomeUnknownException.Token"/>. It may name another relay of the domain.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>What the method has returned.</returns>
-    /// <exception cref="PbftCallExpiredException">The call has not run, and never will.</exception>
+    /// <exception cref="PbftCallExpiredException">The token has expired. Make the call again with the same id.</exception>
     /// <exception cref="PbftOutcomeUnknownException">The outcome is still unknown.</exception>
     /// <exception cref="ArgumentException">The token is null or malformed.</exception>
     public Task<JsonElement> ResendAsync(string token, CancellationToken cancellationToken = default)
@@ -129,14 +132,12 @@ public sealed class SigningClient : IPbftClient
     private static NotSupportedException OnlyGrainCalls() =>
         new("A signing client sends only single calls of replicated grains, and only for its own user.");
 
-    private static GrainCall Decode(IReadOnlyList<ReadOnlyMemory<byte>> operations)
-    {
-        if (operations is not [var operation] || UserClient.TryDecode(operation.Span) is not { User: null } call)
-            throw OnlyGrainCalls();
-        return call.Id is { Length: 0 or > GrainCall.MaxIdChars }
-            ? throw new PbftOperationException(ExecutionStatus.Rejected, IdempotencyStore.IdRule)
-            : call;
-    }
+    internal static string NewCallId() => RandomNumberGenerator.GetHexString(RandomIdChars, lowercase: true);
+
+    private static GrainCall Decode(IReadOnlyList<ReadOnlyMemory<byte>> operations) =>
+        operations is [var operation] && UserClient.TryDecode(operation.Span) is { User: null } call
+            ? call
+            : throw OnlyGrainCalls();
 
     private async Task<BundleOutcome> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)
     {
@@ -145,8 +146,8 @@ public sealed class SigningClient : IPbftClient
             $"{_relay.Cluster}",
             _relayId ??= await GetRelayIdAsync(cancellationToken),
             // A read always gets a new id, so that no earlier receipt can answer it.
-            (isRead ? null : call.Id) ?? RandomNumberGenerator.GetHexString(RandomIdChars, lowercase: true),
-            (_relay.Now + Lifetime).ToUnixTimeSeconds(),
+            (isRead ? null : call.Id) ?? NewCallId(),
+            (_relay.Time.GetUtcNow() + Lifetime).ToUnixTimeSeconds(),
             isRead,
             call with
             {
@@ -195,25 +196,30 @@ public sealed class SigningClient : IPbftClient
         {
             _relayId = null; // the server may have a new key
             var expiry = DateTimeOffset.FromUnixTimeSeconds(claims.Expiry);
-            var cause = failure is InvalidDataException ? "The relay's receipt proves nothing." : "The relay reports:";
+            var cause =
+                failure is InvalidDataException
+                    ? "The relay's receipt proves nothing."
+                    : "The relay reports of this attempt:";
             var advice =
                 claims.IsRead ? "A read changes nothing, so you can make it again."
                 : claims.Cluster != $"{_relay.Cluster}"
-                || _relay.Now - expiry >= TimeSpan.FromHours(SignedCall.ProofHours)
+                || _relay.Time.GetUtcNow() - expiry >= TimeSpan.FromHours(SignedCall.ProofHours)
                     ? "This cluster can no longer tell whether the call has run. Look at the grain's history."
-                : $"The call may have run, or may still run until {expiry:u}. Pass its token to ResendAsync, and do not make a new call.";
+                : $"The call may have run, or may still run. Repeat it with the same id, {claims.Id}, and never with a new one.";
             throw new PbftOutcomeUnknownException(
-                token,
-                expiry,
-                $"The call's outcome is unknown. {cause} {failure.Message} {advice}",
+                claims.Id,
+                $"The call's outcome is unknown. {advice} {cause} {failure.Message}",
                 failure
-            );
+            )
+            {
+                Token = token,
+            };
         }
 
         if (receipt is not null)
             _receipts.Set(receipt.Index, receipt);
         return new(
-            [SignedOutcome.ToResult(outcome) with { LedgerIndex = receipt?.Index }],
+            [SignedOutcome.ToResult(outcome, claims.Id) with { LedgerIndex = receipt?.Index }],
             View: default,
             receipt?.Leaf.Sequence ?? default,
             Replicas: default

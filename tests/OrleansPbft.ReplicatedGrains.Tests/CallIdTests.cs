@@ -6,8 +6,8 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 public sealed class CallIdTests
 {
-    private static readonly TimeSpan Retention =
-        TimeSpan.FromMinutes(2) + (2 * new ProtocolOptions { Cluster = new(4) }.MaxTimestampSkew);
+    /// <summary>How long an id is kept: the option's two minutes, a session's ten, and two for the clocks.</summary>
+    private static readonly TimeSpan Retention = TimeSpan.FromMinutes(2 + 10 + 2);
     private static readonly ClientId Client = new(2);
 
     private readonly ExecutedGrains _grains = new(
@@ -26,6 +26,8 @@ public sealed class CallIdTests
     public interface ITicketDispenser : IReplicatedGrain, IGrainWithStringKey
     {
         Task<string> Draw(int width);
+
+        Task Jam(int messageChars, int fieldChars);
     }
 
     private int StoredIds => _grains.Service.Values.Keys(IdempotencyStore.Prefix).Count();
@@ -46,7 +48,7 @@ public sealed class CallIdTests
         Draw("old");
         _grains.State.Options.CallIdRetentionSeconds = 60;
         Draw("new");
-        _grains.Wait(TimeSpan.FromSeconds(150));
+        _grains.Wait(Retention - TimeSpan.FromSeconds(30));
 
         Assert.Equal("1", Draw("old"));
         Assert.Equal(1, StoredIds);
@@ -160,6 +162,88 @@ public sealed class CallIdTests
             ServiceJson.Decode<string>(grains.Call(CallAs(user, id, width), Client).Data.Span).Trim();
     }
 
+    [Theory]
+    [InlineData(10, 10, true)]
+    [InlineData(4000, 1000, true)]
+    [InlineData(4000, 50_000, false)]
+    public void A_stored_failure_is_small_and_equal_to_the_first_answer(int messageChars, int fieldChars, bool hasType)
+    {
+        var first = _grains.Submit(Client, JamOf("a", messageChars, fieldChars).Encode())[0];
+        var again = _grains.Submit(Client, JamOf("a", messageChars, fieldChars).Encode())[0];
+
+        Assert.Equal((ExecutionStatus.Rejected, ExecutionStatus.Rejected), (first.Status, again.Status));
+        Assert.Equal(first.Data.ToArray(), again.Data.ToArray());
+        Assert.InRange(first.Data.Length, 1, 2048);
+        var failure = Assert.Throws<PbftOperationException>(() => GrainClient.ValueOf(again));
+        Assert.Matches("^é{10,}$", failure.Message);
+        Assert.Equal(hasType, failure.Details is not null);
+    }
+
+    [Fact]
+    public void A_stored_failure_gives_no_rights_in_the_ledger()
+    {
+        Draw("a");
+        Assert.True(_grains.Service.WasLastPrivileged);
+
+        _grains.Submit(Client, JamOf("b").Encode());
+
+        Assert.Equal((2, false), (StoredIds, _grains.Service.WasLastPrivileged));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public void The_failures_of_each_user_and_each_named_key_have_a_room_that_expiry_frees()
+    {
+        const int BytesOfFailure = 2048 + 1000;
+        _grains.State.Options.MaxStateMiB = 24; // a sixteenth of it is the room of a key
+        _grains.Call(GrainCall.SetRoles($"{Client}", "web", []));
+        _grains.Call(GrainCall.AllowUsers($"{Client}", new("bank", [])));
+
+        Assert.Equal((1 << 20) / BytesOfFailure, CountSettled("eve", calls: 400), tolerance: 2f);
+        Assert.Equal((1 << 19) / BytesOfFailure, CountSettled("ada", calls: 400), tolerance: 2f);
+        Assert.Equal(0, CountSettled(user: null, calls: 1));
+        Assert.Equal("1", Draw("success"));
+
+        _grains.Wait(2 * Retention);
+        _grains.RunScheduled();
+        Assert.Empty(_grains.Service.Values.Keys(IdempotencyStore.Rooms));
+        Assert.Equal(1, CountSettled("eve", calls: 1));
+
+        int CountSettled(string? user, int calls)
+        {
+            var statuses = Enumerable
+                .Range(0, calls)
+                .Select(id =>
+                    (JamOf($"{id}", 4000) with { User = user is null ? null : new($"{user}@bank", []) }).Encode()
+                )
+                .Chunk(20)
+                .SelectMany(chunk => _grains.Submit(Client, chunk))
+                .Select(static result => result.Status)
+                .ToList();
+            Assert.Empty(statuses.Except([ExecutionStatus.Rejected, ExecutionStatus.Failed]));
+            return statuses.Count(static status => status == ExecutionStatus.Rejected);
+        }
+    }
+
+    [Fact]
+    public void A_user_without_a_grant_neither_settles_an_id_nor_is_told_that_it_has_not_run()
+    {
+        var call = CallOf("a") with { User = new("ada@bank", []) };
+        _grains.Call(GrainCall.SetRoles($"{Client}", "web", []));
+
+        Assert.Equal(ExecutionStatus.Failed, _grains.Submit(Client, call.Encode())[0].Status);
+        _grains.Call(GrainCall.AllowUsers($"{Client}", new("bank", [])));
+        _grains.Call(call, Client);
+        _grains.Call(GrainCall.AllowUsers($"{Client}", users: null));
+        Assert.Equal(ExecutionStatus.Failed, _grains.Submit(Client, call.Encode())[0].Status);
+    }
+
+    private static GrainCall JamOf(string id, int messageChars = 10, int fieldChars = 0) =>
+        ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Jam), messageChars, fieldChars) with
+        {
+            Id = id,
+        };
+
     private static GrainCall CallOf(string id, int width = 0) =>
         ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Draw), width) with
         {
@@ -174,5 +258,13 @@ public sealed class CallIdTests
         private int _last;
 
         public Task<string> Draw(int width) => Task.FromResult($"{++_last}".PadLeft(width));
+
+        public Task Jam(int messageChars, int fieldChars) =>
+            throw new JammedException(new('é', messageChars)) { Ticket = new('t', fieldChars) };
+    }
+
+    public sealed class JammedException(string message) : Exception(message)
+    {
+        public string Ticket { get; init; } = "";
     }
 }

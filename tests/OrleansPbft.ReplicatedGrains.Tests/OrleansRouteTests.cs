@@ -78,6 +78,17 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
         await Assert.ThrowsAsync<PbftCallIdConflictException>(() => depot.Add(2));
     }
 
+    [Theory, MemberData(nameof(Routes))]
+    public async Task A_failure_is_the_outcome_of_its_id(bool isClient)
+    {
+        var refused = DepotOf(isClient).WithCallId(_key);
+
+        await Assert.ThrowsAsync<ShortageException>(() => refused.Add(-5));
+        await DepotOf(isClient).Add(10);
+
+        Assert.Equal(5, (await Assert.ThrowsAsync<ShortageException>(() => refused.Add(-5))).Missing);
+    }
+
     [Fact]
     public async Task An_ordinary_grain_gets_a_reference_with_its_call_id_or_is_not_called()
     {

@@ -38,22 +38,21 @@ public sealed class RepeatedCallTests
 
         var refusal = Assert.Throws<PbftCallIdConflictException>(() => Deposit(11, "a"));
         Assert.True(refusal.MayHaveExecuted);
-        Assert.StartsWith(
-            "This client has given the id a to another call, which has executed.",
-            refusal.Message,
-            StringComparison.Ordinal
-        );
+        Assert.StartsWith("A call with the id a exists", refusal.Message, StringComparison.Ordinal);
         _grains.Client = new(2);
         Assert.Equal(20, Deposit(10, "a"));
     }
 
     [Fact]
-    public async Task A_failed_call_can_be_made_again()
+    public async Task A_failure_settles_its_id_and_another_try_takes_another_id()
     {
-        Assert.Throws<PbftOperationException>(() => Call("Transfer", "t", "bob", 5));
+        var first = Assert.Throws<PbftOperationException>(() => Call("Transfer", "t", "bob", 5));
         Deposit(5, null);
-        Call("Transfer", "t", "bob", 5);
+        var again = Assert.Throws<PbftOperationException>(() => Call("Transfer", "t", "bob", 5));
+        Assert.Throws<PbftCallIdConflictException>(() => Call("Transfer", "t", "bob", 4));
+        Call("Transfer", "u", "bob", 5);
 
+        Assert.Equal((first.Message, first.Details!.Type), (again.Message, again.Details!.Type));
         Assert.Equal(5, await _grains.GetGrain<IAccount>("bob").Balance());
     }
 
@@ -61,7 +60,7 @@ public sealed class RepeatedCallTests
     public void Old_results_expire()
     {
         Deposit(1, "a");
-        _grains.Time += TimeSpan.FromDays(1) + IdempotencyStore.SkewMargin + TimeSpan.FromSeconds(1);
+        _grains.Time += TimeSpan.FromDays(1) + TimeSpan.FromMinutes(12);
 
         Assert.Equal(2, Deposit(1, "a"));
     }

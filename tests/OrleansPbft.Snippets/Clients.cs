@@ -30,17 +30,4 @@ public static class Examples
     {
         builder.Services.AddPbftClient().Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
     }
-
-    public static async Task Repeat(PbftClient client)
-    {
-        var account = client.GetGrain<IAccount>("alice").WithCallId("invoice-4711");
-        try
-        {
-            await account.Deposit(100);
-        }
-        catch (PbftException failure) when (failure.MayHaveExecuted)
-        {
-            await account.Deposit(100); // has the same id, so the money is deposited only once
-        }
-    }
 }

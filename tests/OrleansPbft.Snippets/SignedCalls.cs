@@ -45,18 +45,6 @@ public static class Examples
         await authority.EnrollUserAsync(consent, "ada@bank", []);
     }
 
-    public static async Task Resend(SigningClient ada)
-    {
-        try
-        {
-            await ada.GetGrain<IAccount>("ada@bank").Withdraw(100);
-        }
-        catch (PbftOutcomeUnknownException unknown)
-        {
-            await ada.ResendAsync(unknown.Token); // throws again while the outcome stays unknown
-        }
-    }
-
     public static void Count(
         string text,
         ClusterInfo trusted,

@@ -1,5 +1,5 @@
 // Sends calls, and records what their receipts prove. Nothing here knows whether the server was told to lie.
-import { CallError, OutcomeUnknownError, VerificationError } from 'orleanspbft';
+import { CallExpiredError, CallFailedError, OutcomeUnknownError, VerificationError } from 'orleanspbft';
 import { cluster, signIn } from './users.js';
 
 const storageKey = `${cluster.id}/unresolved`;
@@ -17,7 +17,7 @@ export function write(user, title, token) {
   return send(entry);
 }
 
-/** Sending a token again is safe, because it runs at most once. Signing a new call could pay twice. */
+/** Sending a token again is safe, because it runs at most once. A call with a new id could pay twice. */
 export async function send(entry) {
   const { client } = await signIn(entry.user);
   try {
@@ -42,7 +42,10 @@ export async function read(title, reading) {
 }
 
 function judge(error) {
-  if (error instanceof CallError) return { verdict: 'Refused', detail: error.message, receipt: error.receipt.text };
+  if (error instanceof CallFailedError) return { verdict: 'Refused', detail: error.message, receipt: error.receipt.text };
+  // This page signs each id only once, so an expired token settles its call.
+  if (error instanceof CallExpiredError)
+    return { verdict: 'Refused', detail: 'The call expired before it ran.', receipt: error.receipt.text };
   if (!(error instanceof OutcomeUnknownError)) throw error;
   // A false receipt is a lie. A missing one may be just an outage.
   return error.cause instanceof VerificationError

@@ -39,6 +39,10 @@ internal sealed record GrainCall(
 
     public const int MaxIdChars = 200;
 
+    /// <summary>Says why a text cannot be a call's id; null if it can.</summary>
+    public static string? FindIdProblem(string id) =>
+        id.Length is > 0 and <= MaxIdChars ? null : $"The id of a call has 1 to {MaxIdChars} characters.";
+
     /// <summary>
     /// Reads the target of a call, such as <c>Account/alice.Deposit</c>, from the first bytes of an operation. Returns
     /// null if the operation is not a grain call.

@@ -95,16 +95,29 @@ internal sealed class GrainClient(IPbftClient client)
     }
 
     /// <summary>Sends a call as a query or as an ordered request, and throws if the replicas refuse the call.</summary>
+    /// <remarks>This is one attempt. For a call with an id, use it with <see cref="CallRetry"/>.</remarks>
     public async Task<GrainAnswer> AskAsync(GrainCall call, bool isReadOnly, CancellationToken cancellationToken)
     {
+        if (call.Id is not null && GrainCall.FindIdProblem(call.Id) is { } problem)
+            throw new PbftOperationException(ExecutionStatus.Rejected, problem) { IsFinal = true };
+        // Only an ordered call sees the row of its id, which an earlier version of a read-only method may have written.
         var outcome = await (
-            isReadOnly
+            isReadOnly && call.Id is null
                 ? _service.QueryAsync([call.Encode()], cancellationToken)
                 : _service.SubmitAsync([call.Encode()], cancellationToken)
         );
-        if (outcome.Results[0].Status is (ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished) and var status)
-            throw PbftOperationException.WithoutOutcome(status, GrainCall.NameIn(call.Encode()) ?? call.Call);
-        return new(ValueOf(outcome.Results[0]), outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
+        var result = outcome.Results[0];
+        if (result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished)
+            throw PbftOperationException.WithoutOutcome(result.Status, GrainCall.NameIn(call.Encode()) ?? call.Call);
+        try
+        {
+            return new(ValueOf(result), outcome.View, outcome.Sequence, outcome.Replicas, outcome.Path);
+        }
+        catch (PbftException failure)
+        {
+            failure.IsFinal = call.Id is not null && result.Status == ExecutionStatus.Rejected;
+            throw;
+        }
     }
 
     /// <summary>Returns the JSON of a call's result, or throws its refusal with the details of the grain's exception.</summary>

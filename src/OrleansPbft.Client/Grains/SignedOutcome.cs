@@ -72,7 +72,7 @@ internal static class SignedOutcome
             var json when json.StartsWith(BeforeMessage) => (SignedCallOutcome.Failed, ReadReason(json)),
             var json when json.SequenceEqual(Expired.Span) => (
                 SignedCallOutcome.Expired,
-                "The call expired before it ran."
+                "This token expired before it ran."
             ),
             var json when json.SequenceEqual(Conflict.Span) => (
                 SignedCallOutcome.Conflict,
@@ -85,15 +85,14 @@ internal static class SignedOutcome
 
     /// <summary>Converts a proven outcome to the result of an ordinary call.</summary>
     /// <exception cref="PbftException">The token has expired, or another call has spent its id.</exception>
-    public static OperationResult ToResult(ReadOnlyMemory<byte> outcome) =>
+    public static OperationResult ToResult(ReadOnlyMemory<byte> outcome, string id) =>
         Read(outcome) switch
         {
             { Kind: SignedCallOutcome.Expired } => throw new PbftCallExpiredException(
-                "The signed call has expired. It changed nothing, and never will, so you can make it again, with the same id if you gave one. If that was too soon, check this machine's clock."
+                id,
+                $"This token has expired, and will never run. Another one with its id may, so make the call again with the same id, {id}. If it has expired too soon, check this machine's clock."
             ),
-            { Kind: SignedCallOutcome.Conflict } => throw new PbftCallIdConflictException(
-                "This key has spent the call's id on another call. Choose a new id only for a new call."
-            ),
+            { Kind: SignedCallOutcome.Conflict } => throw PbftCallIdConflictException.Of(id),
             var read => read.Result,
         };
 

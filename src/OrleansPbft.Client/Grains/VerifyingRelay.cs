@@ -11,7 +11,7 @@ internal interface ITrustedRelay
     ClusterId Cluster { get; }
 
     /// <summary>The signer's clock. A relay that could set it would get tokens for a later day.</summary>
-    DateTimeOffset Now { get; }
+    TimeProvider Time { get; }
 
     Task<ClientId> GetIdAsync(CancellationToken cancellationToken);
 
@@ -29,7 +29,7 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
 
     public ClusterId Cluster => trusted.Id;
 
-    public DateTimeOffset Now => time.GetUtcNow();
+    public TimeProvider Time => time;
 
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => relay.GetIdAsync(cancellationToken);
 

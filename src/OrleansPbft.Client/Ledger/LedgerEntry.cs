@@ -73,7 +73,7 @@ public sealed record LedgerEntry(
 /// <summary>An operation and its result.</summary>
 /// <param name="Service">The name of the called service. Empty if the operation addressed no valid service.</param>
 /// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON, or a user's JWS.</param>
-/// <param name="Result">Its result. Unless the status is <see cref="ExecutionStatus.Done"/>, nothing changed.</param>
+/// <param name="Result">Its result. Unless the status is <see cref="ExecutionStatus.Done"/>, this attempt changed nothing.</param>
 public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
 {
     private static readonly JsonSerializerOptions Readable = new()
@@ -108,9 +108,10 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     public string ResultText =>
         Result.Status switch
         {
-            ExecutionStatus.Rejected =>
-                $"rejected: {Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message))}",
-            ExecutionStatus.Failed => "failed",
+            ExecutionStatus.Rejected => $"rejected: {QuoteReason()}",
+            ExecutionStatus.Failed => Result.Data.IsEmpty
+                ? "failed"
+                : $"failed, without settling its id: {QuoteReason()}",
             ExecutionStatus.NotAgreed => "not done, because the replicas did not agree on its outcome",
             ExecutionStatus.ResultTooLarge => "not done, because its result was too large",
             ExecutionStatus.NotFinished => "not done, because the replicas could not finish it",
@@ -127,6 +128,9 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     public override string ToString() => $"{OperationText} -> {ResultText}";
 
     internal static string ToReadableJson<T>(T value) => EscapeInvisible(JsonSerializer.Serialize(value, Readable));
+
+    private string QuoteReason() =>
+        Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message));
 
     // All text that comes from a client is quoted, so that a crafted key or value cannot look like a different call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>

@@ -187,7 +187,11 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
                     ? $"The call did not run again. That is its result from {LedgerEntry.Format(signed.Time)}.\n"
                     : ""
             )
-            + (Entry.Call is { IsAbridged: true } ? "This call changed nothing.\n" : "")
+            + (
+                Entry.Call is { IsAbridged: true }
+                    ? "This attempt changed nothing. If the call has an id, an earlier attempt may have.\n"
+                    : ""
+            )
             + $"This is entry {Entry.Index} in the ledger of the cluster {Cluster}.\n"
             + $"It is signed by a quorum of epoch {Epoch}: {string.Join(", ", Signers)}.";
     }

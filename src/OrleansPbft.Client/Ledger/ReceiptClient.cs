@@ -17,7 +17,7 @@ namespace OrleansPbft;
 public sealed class ReceiptClient : IPbftClient
 {
     internal const string Unrecorded =
-        "The call changed nothing and has no receipt, because clients without a name have used up the ledger's room for such calls. Have the role authority give this client a name, or repeat the call after further writes.";
+        "This attempt changed nothing and has no receipt, because clients without a name have used up the ledger's room for such calls. Have the role authority give this client a name, or repeat the call after further writes.";
 
     private readonly IPbftClient _client;
     private readonly bool _ordersReads;

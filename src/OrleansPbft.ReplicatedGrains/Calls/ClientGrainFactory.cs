@@ -20,6 +20,11 @@ internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactor
 
     protected override string? GrainStackTrace => (client as IFailureSource)?.LastFailure?.StackTrace;
 
+    protected override TimeProvider Time => client.Signer.Time;
+
+    protected override string? NewCallId(GrainMethod method) =>
+        client.Signer is SigningClient && !method.IsReadOnly ? SigningClient.NewCallId() : null;
+
     public override TObserver CreateObjectReference<TObserver>(IGrainObserver obj) =>
         Observers.Add<TObserver>(obj, Reader);
 

@@ -49,8 +49,20 @@ internal abstract class OrleansReference(
                 return default;
             }
 
-            var answer = target.InvokeAsync<EncodedResult>(request).AsTask();
-            return (await answer.WaitAsync(cancellationToken).ConfigureAwait(false))!.Json;
+            try
+            {
+                var answer = target.InvokeAsync<EncodedResult>(request).AsTask();
+                return (await answer.WaitAsync(cancellationToken).ConfigureAwait(false))!.Json;
+            }
+            // Orleans or a call filter has thrown this, so it must not pass for the grain's exception and the id's outcome.
+            catch (Exception failure)
+                when (call.Id is not null
+                    && failure is not (PbftException or ArgumentException)
+                    && !cancellationToken.IsCancellationRequested
+                )
+            {
+                throw new PbftConnectionException(failure.Message, mayHaveExecuted: true, failure);
+            }
         }
     }
 }

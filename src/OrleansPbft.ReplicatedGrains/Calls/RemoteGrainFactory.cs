@@ -12,6 +12,9 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
     /// <summary>In a unit test, the stack trace of the exception that a grain has thrown last.</summary>
     protected virtual string? GrainStackTrace => null;
 
+    /// <summary>The clock for the delays between the attempts of a call with an id.</summary>
+    protected virtual TimeProvider Time => TimeProvider.System;
+
     /// <summary>Makes a reader for what the replicas send. They may have newer types, with more members or digits.</summary>
     public static ValueReader CreateReader(IGrainReferenceFactory? references) =>
         new(references, IsExact: true) { SkipsUnknownMembers = true };
@@ -29,7 +32,7 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         GrainCall call;
         try
         {
-            call = method.CreateCall(grain, arguments, callId);
+            call = method.CreateCall(grain, arguments, callId ?? NewCallId(method));
         }
         catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
         {
@@ -39,7 +42,9 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         var token = arguments is [.., CancellationToken last] ? last : CancellationToken.None;
         try
         {
-            var result = await SendAsync(call, method, token).ConfigureAwait(false);
+            var result = await CallRetry
+                .RunAsync(call.Id, () => SendAsync(call, method, token), Time, token)
+                .ConfigureAwait(false);
             return method.ReadResult(result.Span, Reader);
         }
         catch (PbftOperationException refusal)
@@ -49,7 +54,10 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         }
     }
 
-    /// <summary>Has the replicas execute a call, and returns the JSON of its result.</summary>
+    /// <summary>Returns the id for a call that was given none; null to send it without one.</summary>
+    protected virtual string? NewCallId(GrainMethod method) => null;
+
+    /// <summary>Makes one attempt to have the replicas execute a call, and returns the JSON of its result.</summary>
     /// <exception cref="PbftOperationException">The call was refused, or the grain has thrown an exception.</exception>
     protected abstract Task<ReadOnlyMemory<byte>> SendAsync(
         GrainCall call,

@@ -67,7 +67,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             tried =
                 WorkScheduler.IsPoll(operation) ? RunScheduled(call, ordered)
-                : SignedCall.IsToken(operation) ? RunSigned(call, ordered, operation)
+                : SignedCall.IsToken(operation) ? RunSigned(call, operation)
                 : RunOrdered(call, ordered, GrainCall.Decode(operation));
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
@@ -75,9 +75,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             // The item of such a poll would stay first in its queue for ever. Without an outcome, it is postponed.
             if (WorkScheduler.IsPoll(operation))
                 throw;
-            State.RollbackTo(call.Start);
-            ordered.OnFailed(failure);
-            tried = CompleteFailure(call, ResultOf(call, operation, failure));
+            var result = Fail(call, operation, failure);
+            tried = CompleteFailure(call, () => result);
         }
 
         return tried with
@@ -96,6 +95,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             var query = GrainCall.Decode(operation);
             if (!IsReadOnly(query))
                 throw new OperationRejectedException("The call is not read-only.");
+            if (query.Id is not null)
+                throw new OperationRejectedException(UnsignedCallGuard.OnlyForWrites);
             result = Done(
                 query is { Grain: "", Call: nameof(GrainCall.Describe) }
                     ? ServiceJson.Encode(classes.Contracts)
@@ -144,15 +145,17 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 "The replicas did not agree in time on which grains there are. Try again."
             );
 
+        if (request.Id is not null)
+            return RunOnce(call, ordered.Context.Client, new UnsignedCallGuard(call, request));
         Reconcile(call);
         var quota = new GrainQuota(call);
-        var result = Execute(call, request, ordered.Context.Client);
+        var result = Done(Execute(call, request, ordered.Context.Client));
         if (!ordered.IsExemptFromQuota)
             quota.Require();
         return CompleteCall(call, request, result);
     }
 
-    private TriedCall CompleteCall(RunningCall call, GrainCall request, ReadOnlyMemory<byte> result)
+    private TriedCall CompleteCall(RunningCall call, GrainCall request, OperationResult result)
     {
         var tried = Complete(call, result, (new(request.Grain, request.Key), request.Call));
         if (call.Ordered!.NestedFailure is var (nested, caught))
@@ -161,47 +164,42 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     }
 
     /// <summary>Gives a token its <see cref="SignedOutcome"/>. An exception leaves that open, and changes nothing.</summary>
-    private TriedCall RunSigned(RunningCall call, GrainOperation ordered, ReadOnlySpan<byte> token)
+    private TriedCall RunSigned(RunningCall call, ReadOnlySpan<byte> token)
     {
         call.Steps += GrainPrices.StepsPerToken;
         var signed = SignedCall.Parse(token);
-        var request = signed.Call;
-        var guard = new SignedCallGuard(signed, State, ordered.Context);
+        var guard = new SignedCallGuard(call, signed);
         guard.Authenticate(Settings);
         if (!signed.Claims.IsRead)
-            call.Steps += CallDigest.StepsOf(request);
+            call.Steps += CallDigest.StepsOf(signed.Call);
         if (guard.TryGetOutcome(out var outcome))
             return Encode(call, Done(outcome));
         guard.RequireRunnable();
+        return RunOnce(call, signed.Signer, guard);
+    }
+
+    /// <summary>Runs a call unless its id has an outcome, and stores its result or its failure under that id.</summary>
+    private TriedCall RunOnce(RunningCall call, ClientId caller, CallIdGuard guard)
+    {
         try
         {
-            if (signed.Claims.IsRead && !IsReadOnly(request))
-                throw new OperationRejectedException("The call was signed as a read, but names no [ReadOnly] method.");
-            if (!signed.Claims.IsRead && request.Grain.Length == 0)
-                throw new OperationRejectedException("A built-in call must be signed as a read.");
             Reconcile(call);
             var quota = new GrainQuota(call);
-            var value = call.InTransaction(signed.Signer, transaction =>
-            {
-                transaction.Relay = ordered.Context.Client;
-                return Dispatch(transaction, request);
-            });
-            outcome = Done(SignedOutcome.Returned(value.Span), SignedOutcome.RepetitionBytes).Data;
-            // A signer cannot call without an id, so the id must not keep a deletion from freeing a full state.
-            var isExempt = quota.IsExempt;
-            guard.Spend(outcome);
+            OperationResult? earlier = null;
+            var value = call.InTransaction(caller, transaction =>
+                (earlier = guard.Begin(transaction)) is null ? Dispatch(transaction, guard.Request) : default
+            );
+            var isExempt = quota.IsExempt; // the id must not keep a deletion from freeing a full state
+            var result = earlier ?? guard.OnReturned(value);
             if (!isExempt)
                 quota.Require();
-            return CompleteCall(call, request, outcome);
+            return CompleteCall(call, guard.Request, result);
         }
-        // A full state has no room for the id of a failed call. That call stays open until it expires.
-        catch (Exception failure)
-            when (!ReplicatedState.IsOfThisMachine(failure) && (signed.Claims.IsRead || !ordered.Context.IsStateFull))
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            ordered.OnFailed(failure);
-            var reason = ResultOf(call, request.Encode(), failure).Data.Span;
-            var failed = SignedOutcome.Failed(reason, (options.MaxResultDataBytes - SignedOutcome.RepetitionBytes) / 2);
-            return CompleteFailure(call, Done(failed), () => guard.Spend(failed));
+            var isPassing = call.Ordered!.MustWait;
+            var reason = Fail(call, guard.Request.Encode(), failure).Data;
+            return CompleteFailure(call, () => guard.OnFailed(reason, isPassing));
         }
     }
 
@@ -215,7 +213,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         if (Reconcile(call))
         {
             ordered.Effects = Ran;
-            return Complete(call, True, name: default);
+            return Complete(call, Done(True), name: default);
         }
 
         var scheduler = new WorkScheduler(State, BatchFeatures, Settings.Members, ordered.Context);
@@ -223,7 +221,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             var cleanup = scheduler.FindCleanup();
             ordered.Effects = cleanup is null ? OperationEffects.Polled : Ran | cleanup();
-            var tried = Complete(call, cleanup is null ? False : True, name: default);
+            var tried = Complete(call, Done(cleanup is null ? False : True), name: default);
             return tried with { IsIdle = tried.Changes is [] };
         }
 
@@ -239,7 +237,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             call.InTransaction(caller: null, transaction => transaction.Run(work));
             if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
                 quota.Require();
-            return Complete(call, True, (work.Path, work.Name));
+            return Complete(call, Done(True), (work.Path, work.Name));
         }
         catch (OperationRejectedException failure)
         {
@@ -254,7 +252,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             else
                 scheduler.Fail(work, error);
             Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
-            return Complete(call, True, (work.Path, work.Name));
+            return Complete(call, Done(True), (work.Path, work.Name));
         }
     }
 
@@ -284,18 +282,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             && call.InTransaction(caller: null, transaction => work.FindLoss(new(transaction, options)) is not null)
         );
 
-    private ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller)
-    {
-        if (request.Id is not null && IsReadOnly(request))
-            throw new OperationRejectedException("A call id is for calls that change a grain. Call without one.");
-        return call.InTransaction(caller, transaction =>
+    private static ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller) =>
+        call.InTransaction(caller, transaction =>
         {
-            transaction.SignIn(request.User); // the user is checked even if a stored result is returned
-            return request.Id is null
-                ? Dispatch(transaction, request)
-                : CallIdFeature.RunOnce(transaction, request, Dispatch);
+            transaction.SignIn(request.User);
+            return Dispatch(transaction, request);
         });
-    }
 
     private static ReadOnlyMemory<byte> Dispatch(GrainTransaction transaction, GrainCall request)
     {
@@ -308,11 +300,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     /// <summary>Encodes the outcome of a call from its writes.</summary>
     /// <exception cref="OperationRejectedException">The outcome is too large.</exception>
-    private TriedCall Complete(RunningCall call, ReadOnlyMemory<byte> result, (GrainPath Grain, string Method) name)
+    private TriedCall Complete(RunningCall call, OperationResult result, (GrainPath Grain, string Method) name)
     {
         foreach (var feature in Features)
             feature.AfterCall(call);
-        var tried = Encode(call, Done(result));
+        var tried = Encode(call, result);
         if (
             tried.Outcome.Length > options.MaxOutcomeBytes
             && (call.WasAccepted || GrainQuota.IsDeletion(tried.Changes))
@@ -320,39 +312,45 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         {
             foreach (var feature in Features)
                 feature.Abridge(call, tried.Changes, tried.Outcome.Length - options.MaxOutcomeBytes);
-            tried = Encode(call, Done(result));
+            tried = Encode(call, result);
         }
 
-        if (tried.Outcome.Length > options.MaxOutcomeBytes)
-            throw new OperationRejectedException(
-                $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
-                    + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
-                    + (
-                        call.HasReconciled
-                            ? " But first try again, because this call also had to record an upgrade."
-                            : ""
-                    )
-            );
-        return tried;
+        if (tried.Outcome.Length <= options.MaxOutcomeBytes)
+            return tried;
+        call.Ordered!.MustWait |= call.HasReconciled;
+        throw new OperationRejectedException(
+            $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
+                + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
+                + (call.HasReconciled ? " But first try again, because this call also had to record an upgrade." : "")
+        );
+    }
+
+    /// <summary>Rolls a failed call back, reports its failure, and returns its result.</summary>
+    private OperationResult Fail(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)
+    {
+        State.RollbackTo(call.Start);
+        call.Ordered!.OnFailed(failure);
+        return ResultOf(call, operation, failure);
     }
 
     /// <summary>
     /// Encodes the outcome of a failed call, without its writes. Those of <see cref="Reconcile"/> stay if they fit,
     /// because otherwise each failing call would repeat that step, and a call that needs their room would never succeed.
     /// </summary>
-    private TriedCall CompleteFailure(RunningCall call, OperationResult result, Action? spendId = null)
+    /// <param name="answer">Gives the result, and may store it under the call's id.</param>
+    private TriedCall CompleteFailure(RunningCall call, Func<OperationResult> answer)
     {
-        for (var reconciles = call.HasReconciled; ; reconciles = false)
+        call.Reset(OperationEffects.None);
+        if (call.HasReconciled)
         {
+            Reconcile(call);
+            if (Encode(call, answer()) is var tried && tried.Outcome.Length <= options.MaxOutcomeBytes)
+                return tried;
             State.RollbackTo(call.Start);
             call.Reset(OperationEffects.None);
-            if (reconciles)
-                Reconcile(call);
-            spendId?.Invoke();
-            var tried = Encode(call, result);
-            if (!reconciles || tried.Outcome.Length <= options.MaxOutcomeBytes)
-                return tried;
         }
+
+        return Encode(call, answer());
     }
 
     private TriedCall Encode(RunningCall call, OperationResult result)
@@ -364,7 +362,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return _encoder.Encode(result, _store.State.Header, _notes.WrittenSpan, changes);
     }
 
-    private OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>
+    /// <exception cref="ResultTooLargeException">The result and the reserved bytes do not fit into a reply.</exception>
+    public OperationResult Done(ReadOnlyMemory<byte> result, int reservedBytes = 0) =>
         result.Length <= options.MaxResultDataBytes - reservedBytes
             ? new(ExecutionStatus.Done, result)
             : throw new ResultTooLargeException(
@@ -379,5 +378,5 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         return OperationRunner.ResultOf(failure, options);
     }
 
-    private bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || classes.FindMethod(call)?.IsReadOnly == true;
+    public bool IsReadOnly(GrainCall call) => call.Grain.Length == 0 || classes.FindMethod(call)?.IsReadOnly == true;
 }

@@ -43,8 +43,11 @@ internal struct FailureSurrogate
     [Id(11)]
     public string? Token;
 
-    [Id(12)]
-    public DateTimeOffset ExpiresAt;
+    [Id(13)]
+    public string? CallId;
+
+    [Id(14)]
+    public bool IsFinal;
 }
 
 [RegisterSerializer]
@@ -63,12 +66,20 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             HttpStatus = (value as PbftRefusedException)?.Status,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
             Token = (value as PbftOutcomeUnknownException)?.Token,
-            ExpiresAt = value is PbftOutcomeUnknownException unknown ? unknown.ExpiresAt : default,
+            CallId = (value as PbftOutcomeUnknownException)?.CallId,
+            IsFinal = value.IsFinal,
             LedgerIndex = (value as PbftNoReceiptException)?.LedgerIndex,
             Details = value is PbftOperationException { Details: { } details } ? ServiceJson.Encode(details) : null,
         };
 
-    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate) =>
+    public override PbftException ConvertFromSurrogate(ref FailureSurrogate surrogate)
+    {
+        var failure = Create(surrogate);
+        failure.IsFinal = surrogate.IsFinal;
+        return failure;
+    }
+
+    private static PbftException Create(in FailureSurrogate surrogate) =>
         surrogate.Code switch
         {
             // A silo may give any code.
@@ -83,12 +94,11 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             "result-dropped" => new PbftResultDroppedException(surrogate.Message, new(surrogate.Sequence)),
             "result-unreadable" => new PbftResultUnreadableException(surrogate.Message),
             "call-id-conflict" => new PbftCallIdConflictException(surrogate.Message),
-            "call-expired" => new PbftCallExpiredException(surrogate.Message),
-            "outcome-unknown" => new PbftOutcomeUnknownException(
-                surrogate.Token!,
-                surrogate.ExpiresAt,
-                surrogate.Message
-            ),
+            "call-expired" => new PbftCallExpiredException(surrogate.CallId!, surrogate.Message),
+            "outcome-unknown" => new PbftOutcomeUnknownException(surrogate.CallId!, surrogate.Message)
+            {
+                Token = surrogate.Token,
+            },
             "index-not-ready" => new PbftIndexNotReadyException(surrogate.Message),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
             "events-expired" => new PbftEventsExpiredException(

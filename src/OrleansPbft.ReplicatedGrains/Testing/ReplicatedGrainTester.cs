@@ -392,11 +392,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         }
     }
 
-    private sealed class TestRelay(ReplicatedGrainTester tester, ClientId id) : ITrustedRelay
+    private sealed class TestRelay(ReplicatedGrainTester tester, ClientId id) : TimeProvider, ITrustedRelay
     {
         public ClusterId Cluster => default;
 
-        public DateTimeOffset Now => tester.Time;
+        public TimeProvider Time => this;
+
+        public override DateTimeOffset GetUtcNow() => tester.Time;
 
         public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(id);
 

@@ -1,12 +1,13 @@
 import { base64url } from 'jose';
 import { fromHex, hasLoneSurrogate, idBytes } from './bytes.js';
 import type { Cluster } from './cluster.js';
-import { CallError, OutcomeUnknownError, RelayError } from './errors.js';
+import { CallExpiredError, CallFailedError, CallIdConflictError, OutcomeUnknownError, RelayError } from './errors.js';
 import { type HistoryPage, type HistoryQuery, readHistory, toPage } from './history.js';
 import { toJson } from './json.js';
 import type { Grains, Method } from './openapi.js';
 import { type Proven, readClaims, verifyOutcome } from './outcome.js';
 import type { Relay } from './relay.js';
+import { retry } from './retry.js';
 import { Semaphore } from './semaphore.js';
 import type { Claims, GrainCall } from './signed-call.js';
 import type { Signer } from './signer.js';
@@ -41,9 +42,11 @@ export interface SendOptions {
 
 /** The options of a call that may change a grain. */
 export interface CallOptions extends SendOptions {
-  /** 1 to 200 characters; random by default. Of a signer's calls with one id, only the first runs. */
+  /** 1 to 200 characters; random by default. For 11 hours, a repetition with the id gets the first outcome, also a failure. */
   readonly id?: string;
 }
+
+type CallRequest = Pick<Claims, 'read' | 'call'>;
 
 /** The arguments by name, which may be left out if none is required, and the options. */
 type CallParameters<Called extends Method, Options> =
@@ -55,10 +58,11 @@ type ReadOnlyName<Methods extends Grains[string]> = {
   [Name in keyof Methods & string]: true extends Methods[Name]['isReadOnly'] ? Name : never;
 }[keyof Methods & string];
 
-/** One grain. Its methods throw like {@link SigningClient.send}, or a `RelayError` before they have signed anything. */
+/** One grain. Its methods throw like {@link SigningClient.send}. All but `call` throw a `RelayError` if they could not sign. */
 export interface Grain<Methods extends Grains[string] = Grains[string]> {
   /**
-   * Signs a call, sends it once, and verifies its outcome.
+   * Signs a call, sends it, and verifies its outcome. While that is unknown for a passing cause, this signs the call
+   * again with the same id, up to three times within a minute.
    * @param rest The arguments by name, such as `{ cents: 100n }`, and then the {@link CallOptions}.
    */
   call<Name extends keyof Methods & string>(
@@ -121,7 +125,7 @@ export class SigningClient<Api extends Grains = Grains> {
       this.#sign({ read: false, call: { grain, key, call, args } }, options);
     return {
       sign,
-      call: async (call, args, options) => this.send(await sign(call, args, options), options),
+      call: (call, args = {}, options) => this.#call({ grain, key, call, args }, options),
       read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
       state: (options) => this.#read(builtIn('GetState', grain, key), options),
       history: async (query = {}, options) =>
@@ -130,16 +134,17 @@ export class SigningClient<Api extends Grains = Grains> {
   }
 
   /**
-   * Sends a signed call, and verifies its outcome. A write runs at most once, however often its token is sent.
+   * Sends a signed call once, and verifies its outcome. A write runs at most once, however often its token is sent.
    * @param token From {@link Grain.sign} or an `OutcomeUnknownError`, at most 12 hours after its expiry.
-   * @throws CallError if a receipt proves that the call has failed, has expired, or has a spent id.
-   * @throws OutcomeUnknownError if nothing is proven, also when the signal aborts.
+   * @throws CallFailedError if a receipt proves that the call has failed.
+   * @throws CallIdConflictError if a receipt proves that another call has its id.
+   * @throws OutcomeUnknownError in every other case, also when the signal aborts or the token has expired.
    * @throws TypeError if the text is no token.
    */
   async send(token: string, options: SendOptions = {}): Promise<Proven<unknown>> {
     const { cluster, relay } = this.#options;
     const claims = readClaims(token);
-    const { aud, exp } = claims;
+    const { aud, jti } = claims;
     const minEpoch = cluster.epoch;
     try {
       // A recovery may have lost the call, so the recovered cluster cannot say what became of it.
@@ -147,12 +152,22 @@ export class SigningClient<Api extends Grains = Grains> {
       const receipt = await this.#inFlight.run(() => relay.send(token, signalOf(options)), options.signal);
       return await verifyOutcome(token, receipt, cluster, minEpoch);
     } catch (cause) {
-      if (cause instanceof CallError) throw cause;
+      if ([CallFailedError, CallIdConflictError, CallExpiredError].some((proven) => cause instanceof proven))
+        throw cause;
       this.#relayId = undefined; // the relay may have a new key
-      throw new OutcomeUnknownError(`${messageOf(cause)} ${adviceFor(claims, cluster)}`, token, new Date(exp * 1000), {
-        cause,
-      });
+      throw new OutcomeUnknownError(`${adviceFor(claims, cluster)} ${messageOf(cause)}`, jti, token, { cause });
     }
+  }
+
+  async #call(call: GrainCall, { id = newCallId(), ...options }: CallOptions = {}): Promise<Proven<unknown>> {
+    const request = copyOf({ read: false, call });
+    return retry(async () => {
+      const token = await this.#sign(request, { ...options, id }).catch((cause: unknown) => {
+        if (!(cause instanceof RelayError)) throw cause;
+        throw new OutcomeUnknownError(`${repeat(id)} ${cause.message}`, id, undefined, { cause });
+      });
+      return this.send(token, options);
+    }, options.signal);
   }
 
   async #read(call: GrainCall, options: SendOptions = {}): Promise<Proven<unknown>> {
@@ -160,13 +175,11 @@ export class SigningClient<Api extends Grains = Grains> {
     return this.send(await this.#sign({ read: true, call }, { ...options, id: newCallId() }), options);
   }
 
-  async #sign(request: Pick<Claims, 'read' | 'call'>, { id = newCallId(), ...options }: CallOptions): Promise<string> {
+  async #sign(request: CallRequest, { id = newCallId(), ...options }: CallOptions): Promise<string> {
     if (!(id.length >= 1 && id.length <= maxCallIdLength) || hasLoneSurrogate(id))
       throw new RangeError(`A call's id is a string of 1 to ${maxCallIdLength} characters.`);
-    if (typeof request.call.args !== 'object' || request.call.args === null)
-      throw new TypeError("Pass the arguments as an object with the parameters' names, such as { cents: 100 }.");
     const { cluster, signer, lifetimeSeconds } = this.#options;
-    const copy = JSON.parse(toJson(request)) as typeof request; // the caller may reuse its arguments while this waits
+    const copy = copyOf(request);
     const relay = (this.#relayId ??= await this.#fetchRelayId(options));
     const exp = Math.floor(Date.now() / 1000 + lifetimeSeconds);
     const token = await signer.createToken(
@@ -192,10 +205,19 @@ export class SigningClient<Api extends Grains = Grains> {
   }
 }
 
-function adviceFor({ read, aud, exp }: Claims, cluster: Cluster): string {
+/** The caller may reuse its arguments while the client waits. */
+function copyOf(request: CallRequest): CallRequest {
+  if (typeof request.call.args !== 'object' || request.call.args === null)
+    throw new TypeError("Pass the arguments as an object with the parameters' names, such as { cents: 100 }.");
+  return JSON.parse(toJson(request)) as CallRequest;
+}
+
+const repeat = (id: string) => `Repeat it with the same id, ${id}, and never with a new one.`;
+
+function adviceFor({ read, aud, exp, jti }: Claims, cluster: Cluster): string {
   if (read) return 'A read changes nothing, so you can make it again.';
   return aud === cluster.id && Date.now() / 1000 < exp + proofSeconds
-    ? 'Send its token again, and do not sign a new call.'
+    ? repeat(jti)
     : "This cluster can no longer tell whether the call has run. Look at the grain's history.";
 }
 

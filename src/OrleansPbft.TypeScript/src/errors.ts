@@ -11,7 +11,7 @@ export class VerificationError extends PbftError {
   override readonly name = 'VerificationError';
 }
 
-/** The relay could not be reached, or has refused. If a call raises this error itself, nothing was signed. */
+/** The relay could not be reached, or has refused. If a read or `sign` raises this error itself, nothing was signed. */
 export class RelayError extends PbftError {
   override readonly name = 'RelayError';
   /** The HTTP status; undefined if there was no response. */
@@ -24,18 +24,18 @@ export class RelayError extends PbftError {
 }
 
 /**
- * The call may have run, and may still run. Pass {@link token} to `SigningClient.send` to learn its outcome.
+ * The call may have run, and may still run. Repeat it with the same {@link callId}, and never with a new one.
  * If `cause` is a {@link VerificationError}, the relay has answered with something that proves nothing about the call.
  */
 export class OutcomeUnknownError extends PbftError {
-  override readonly name = 'OutcomeUnknownError';
+  override readonly name: string = 'OutcomeUnknownError';
 
   constructor(
     reason: string,
-    /** The signed call. */
-    readonly token: string,
-    /** From this agreed time on, the call can no longer begin. */
-    readonly expiresAt: Date,
+    /** The call's id, which is random unless the call was given one. */
+    readonly callId: string,
+    /** The last attempt, for `SigningClient.send`; undefined if that attempt was not signed. */
+    readonly token: string | undefined,
     options?: ErrorOptions,
   ) {
     super(`The call's outcome is unknown. ${reason}`, options);
@@ -43,16 +43,23 @@ export class OutcomeUnknownError extends PbftError {
 }
 
 /**
- * A receipt proves that the signed call has changed no grain, and never will.
- * @hideconstructor
+ * The agreed time has passed the token's expiry, so that token will never run. Another one with the same id may, so
+ * make the call again with the same `callId`.
  */
-export abstract class CallError extends PbftError {
+export class CallExpiredError extends OutcomeUnknownError {
+  override readonly name = 'CallExpiredError';
+
   constructor(
-    message: string,
-    /** The proof of this outcome. */
+    callId: string,
+    token: string,
+    /** The proof that this token has expired. */
     readonly receipt: VerifiedReceipt,
   ) {
-    super(message);
+    super(
+      `This token has expired, and will never run. Make the call again with the same id, ${callId}. If it has expired too soon, check this machine's clock.`,
+      callId,
+      token,
+    );
   }
 }
 
@@ -66,26 +73,35 @@ export interface GrainException {
   readonly parameter?: string;
 }
 
-/** The grain has thrown, or the call was not allowed or did not fit its method. A write's id is spent. */
-export class CallFailedError extends CallError {
+/**
+ * The grain has thrown, or the call was not allowed or did not fit its method. Nothing changed. That is the outcome of a
+ * write's id, so another try takes another id.
+ */
+export class CallFailedError extends PbftError {
   override readonly name = 'CallFailedError';
 
   constructor(
     message: string,
-    receipt: VerifiedReceipt,
+    /** The proof of this outcome. */
+    readonly receipt: VerifiedReceipt,
     /** What the grain has thrown, if the receipt has its class. */
     readonly exception: GrainException | undefined,
   ) {
-    super(message, receipt);
+    super(message);
   }
 }
 
-/** The token expired before it ran. Its id was not spent by then, so the call may be signed again with that id. */
-export class CallExpiredError extends CallError {
-  override readonly name = 'CallExpiredError';
-}
-
-/** Another call of the same signer has spent the id. */
-export class CallIdConflictError extends CallError {
+/** A call with this id exists, and is spelt differently. It may be an earlier attempt at the same work, which has run. */
+export class CallIdConflictError extends PbftError {
   override readonly name = 'CallIdConflictError';
+
+  constructor(
+    callId: string,
+    /** The proof that this token will never run. */
+    readonly receipt: VerifiedReceipt,
+  ) {
+    super(
+      `A call with the id ${callId} exists, with another method or other arguments. It may be an earlier attempt at the same work, so read the grain or its history to learn what it did.`,
+    );
+  }
 }

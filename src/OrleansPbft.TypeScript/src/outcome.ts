@@ -15,6 +15,9 @@ export interface Proven<Value> {
   readonly receipt: VerifiedReceipt;
 }
 
+/** A receipt proves that one attempt was refused, which does not settle its call. */
+export class AttemptRefusedError extends Error {}
+
 /** Decodes a token without verifying it. */
 export function readClaims(token: string): Claims {
   try {
@@ -27,7 +30,7 @@ export function readClaims(token: string): Claims {
 /**
  * Returns what a receipt proves that a token has returned.
  * @param minEpoch The newest epoch that was known before the token was sent.
- * @throws CallError for the other final outcomes. Any other error means that the outcome is unknown.
+ * @throws CallFailedError, CallIdConflictError or CallExpiredError if it proves that. Any other error proves nothing.
  */
 export async function verifyOutcome(
   token: string,
@@ -48,7 +51,7 @@ export async function verifyOutcome(
   // A relay can provoke any other status, show its true receipt, and have the call run later.
   if (!signedCall && call.status !== 'done') {
     const [reason = ''] = fromUtf8(call.result).split('\0'); // an exception's details follow the zero
-    throw new Error(`This attempt ended with the status '${call.status}'. ${reason}`);
+    throw new AttemptRefusedError(`This attempt ended with the status '${call.status}'. ${reason}`);
   }
 
   // Of an abridged call, only who has the token knows that it was signed.
@@ -59,11 +62,8 @@ export async function verifyOutcome(
     case 'failed':
       throw new CallFailedError(result.message, receipt, result.exception);
     case 'expired':
-      throw new CallExpiredError(
-        "The call expired before it ran. Check this machine's clock, and call again, with the same id if you gave one.",
-        receipt,
-      );
+      throw new CallExpiredError(readClaims(token).jti, token, receipt);
     case 'conflict':
-      throw new CallIdConflictError("Another call has spent this call's id. Give each call its own id.", receipt);
+      throw new CallIdConflictError(readClaims(token).jti, receipt);
   }
 }

@@ -3,7 +3,6 @@ import { KeyObject, sign } from 'node:crypto';
 import { test } from 'node:test';
 import { EmbeddedJWK, compactVerify, decodeJwt } from 'jose';
 import {
-  CallExpiredError,
   CallFailedError,
   CallIdConflictError,
   Cluster,
@@ -70,7 +69,7 @@ test("calls beyond the relay's limit wait in the client, until their signal abor
   assert.equal(sent, 16);
   abort.abort();
   await Promise.all(calls.map((call) => assert.rejects(call, OutcomeUnknownError)));
-  await assert.rejects(client.grain('Account', 'ada').read('Balance'), /Call 50 is refused. A read changes nothing/);
+  await assert.rejects(client.grain('Account', 'ada').read('Balance'), /A read changes nothing.* Call 50 is refused/);
 });
 
 test('arguments keep their digits and bytes', async () => {
@@ -106,9 +105,8 @@ test('a long call is recognized by its hash', async () => {
 
 test('each final failure has its own error', async () => {
   const callWith = async (result: object) => (await accountWith(JSON.stringify(result))).call('Close');
-  await assert.rejects(callWith({ outcome: 'expired' }), CallExpiredError);
-  await assert.rejects(callWith({ outcome: 'expired' }), /with the same id/);
-  await assert.rejects(callWith({ outcome: 'conflict' }), CallIdConflictError);
+  const conflict = await failureOf(CallIdConflictError, callWith({ outcome: 'conflict' }));
+  assert.match(conflict.message, /^A call with the id .* exists/);
   await assert.rejects(callWith({ outcome: 'failed', message: 'No.' }), { message: 'No.', exception: undefined });
   const exception = { type: 'Bank.OverdraftException, Bank', fields: { cents: 5 } };
   const failure = await failureOf(CallFailedError, callWith({ outcome: 'failed', message: 'No.', exception }));
@@ -122,9 +120,9 @@ test("the relay's id is checked, kept, and fetched again after an unknown outcom
     send: () => Promise.resolve(''),
   });
   const grain = client.grain('Account', 'ada');
-  await assert.rejects(grain.call('Close'), RelayError);
+  await assert.rejects(grain.sign('Close'), RelayError);
   assert.equal(decodeJwt(await grain.sign('Close')).relay, relayId);
-  assert.equal(decodeJwt((await failureOf(OutcomeUnknownError, grain.call('Close'))).token).relay, relayId);
+  assert.equal(decodeJwt((await failureOf(OutcomeUnknownError, grain.call('Close'))).token ?? '').relay, relayId);
   assert.equal(decodeJwt(await grain.sign('Close')).relay, 'f'.repeat(32));
 });
 

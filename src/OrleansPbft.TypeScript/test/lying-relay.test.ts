@@ -39,7 +39,7 @@ async function callDespite(lie: (token: string) => string, cluster = fake): Prom
     tokens.push(token) === 1 ? lie(token) : cluster.receipt(token, paid),
   );
   const unknown = await failureOf(OutcomeUnknownError, client.grain('Account', 'ada').call('Withdraw', { cents: 100 }));
-  assert.equal((await client.send(unknown.token)).value, 900);
+  assert.equal((await client.send(unknown.token ?? '')).value, 900);
   assert.deepEqual(tokens, [unknown.token, unknown.token]);
   return unknown;
 }
@@ -55,7 +55,7 @@ for (const [name, [lie, problem]] of Object.entries(lies)) {
 test('the true receipt of a refusal is not final, because the relay can submit the call later', async () => {
   for (let status = 1; status <= 7; status++) await callDespite((token) => fake.receipt(token, expired, { status }));
   const revoked = await callDespite((token) => fake.receipt(token, 'The key has no name.\0{}', { status: 2 }));
-  assert.match(revoked.message, /'rejected'. The key has no name. Send its token again/);
+  assert.match(revoked.message, /Repeat it with the same id.*'rejected'. The key has no name.$/);
 });
 
 test('an outcome of a later release is unknown', async () => {
@@ -117,8 +117,9 @@ test('no failure of HTTP is an outcome', async (context) => {
     floods: 200,
     hangs: undefined,
   })) {
-    const account = (await fake.connect(new HttpRelay(`${address}/${path}`))).grain('Account', 'ada');
-    const { cause } = await failureOf(OutcomeUnknownError, account.call('Close', {}, { signal: abort.signal }));
+    const client = await fake.connect(new HttpRelay(`${address}/${path}`));
+    const token = await client.grain('Account', 'ada').sign('Close');
+    const { cause } = await failureOf(OutcomeUnknownError, client.send(token, { signal: abort.signal }));
     assert.ok(cause instanceof RelayError, path);
     assert.equal(cause.status, status);
     if (status === 400) assert.match(cause.message, /400: Insufficient funds\.$/);

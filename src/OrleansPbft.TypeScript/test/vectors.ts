@@ -1,6 +1,8 @@
 // Runs in Node.js and in the browser. docs/reference/signed-call-format.md describes the vectors.
 import {
-  CallError,
+  CallExpiredError,
+  CallFailedError,
+  CallIdConflictError,
   Cluster,
   Commitment,
   OutcomeUnknownError,
@@ -76,7 +78,8 @@ async function outcomeOf(client: SigningClient, token: string) {
   try {
     return ['returned', resultIn(await client.send(token))];
   } catch (error) {
-    if (error instanceof CallError) return [outcomes[error.name], resultIn(error)];
+    if (error instanceof CallFailedError || error instanceof CallExpiredError || error instanceof CallIdConflictError)
+      return [outcomes[error.name], resultIn(error)];
     if (error instanceof OutcomeUnknownError) return ['unknown', null];
     throw error;
   }

@@ -103,12 +103,12 @@ public sealed class SerializerTests : IDisposable
             new PbftResultUnreadableException("executed"),
             new PbftCallIdConflictException("used"),
             new PbftIndexNotReadyException("filling"),
-            new PbftCallExpiredException("late"),
-            new PbftOutcomeUnknownException("token", DateTimeOffset.UnixEpoch, "withheld"),
+            new PbftCallExpiredException("id", "late"),
+            new PbftOutcomeUnknownException("id", "withheld") { Token = "token" },
             new PbftFaultyClusterException("faulty"),
             new PbftConnectionException("gone", mayHaveExecuted: true),
             new PbftNotListedException(new ClientId(5), mayHaveExecuted: true),
-            new PbftOperationException(ExecutionStatus.Rejected, "no"),
+            new PbftOperationException(ExecutionStatus.Rejected, "no") { IsFinal = true },
             new PbftOperationException(ExecutionStatus.ResultTooLarge, "large"),
             new PbftNoReceiptException(17, "No quorum has signed."),
             new PbftEventsExpiredException("Account", new(128, 3, 1)),
@@ -125,7 +125,7 @@ public sealed class SerializerTests : IDisposable
         {
             var crossed = Cross<Exception>(failure);
             Assert.Equal(failure.GetType(), crossed.GetType());
-            Assert.Equal(failure.Message, crossed.Message);
+            Assert.Equal((failure.Message, failure.IsFinal), (crossed.Message, ((PbftException)crossed).IsFinal));
             var own = failure
                 .GetType()
                 .GetProperties()

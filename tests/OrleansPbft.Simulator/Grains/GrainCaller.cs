@@ -7,6 +7,7 @@ namespace OrleansPbft.Simulator.Grains;
 internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string name)
 {
     private readonly List<Call> _withIds = []; // all callers use the same ids, which must not matter
+    private readonly Dictionary<string, string> _failures = []; // by id
     private int _calls;
 
     public EpochClient Client { get; } = new(run, $"caller {name}") { UsesMacs = true };
@@ -112,7 +113,11 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
             return;
         if (call.MisusesId)
         {
-            RequireError("to another call", GrainWitness.CallIdsMisused);
+            RequireError("other arguments", GrainWitness.CallIdsMisused);
+        }
+        else if (call.Id is not null && _failures.TryGetValue(call.Id, out var settled))
+        {
+            RequireError(settled, GrainWitness.CallIdFailuresRepeated);
         }
         else if (call.Script.Ending == Ending.Loops)
         {
@@ -127,6 +132,9 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
         {
             CheckSuccess(call, result, sequence);
         }
+
+        if (call is { Id: not null, MisusesId: false } && result.Status == ExecutionStatus.Rejected)
+            _failures[call.Id] = AccountCalls.ErrorIn(result);
 
         void RequireError(string part, GrainWitness witness)
         {
@@ -149,7 +157,7 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
         grains.Queries.OnAcknowledged(done.Sequence);
         if (call.IsRepeated)
             run.Report.Count(
-                done.Sequence == sequence ? GrainWitness.CallIdsRetriedAfterFailure
+                done.Sequence == sequence ? GrainWitness.CallIdsRetriedAfterDispute
                 : done.Epoch.Epoch < Client.Configuration.Epoch ? GrainWitness.CallIdsRepeatedInLaterEpoch
                 : GrainWitness.CallIdsRepeated
             );

@@ -39,7 +39,8 @@ internal enum GrainWitness
 
     CallIdsRepeated,
     CallIdsRepeatedInLaterEpoch,
-    CallIdsRetriedAfterFailure,
+    CallIdsRetriedAfterDispute,
+    CallIdFailuresRepeated,
     CallIdsMisused,
 
     /// <summary>Work was scheduled behind other work that must run first.</summary>

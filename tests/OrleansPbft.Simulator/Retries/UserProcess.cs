@@ -25,8 +25,6 @@ internal sealed class UserProcess(RetryRun run, ClientId key, TimeSpan clockOffs
 
     public ClusterId Cluster => default;
 
-    public DateTimeOffset Now => Time.GetUtcNow();
-
     private Instant WallTime => run.Time.Now.Plus(clockOffset);
 
     public IPbftClient For(string service) => this;

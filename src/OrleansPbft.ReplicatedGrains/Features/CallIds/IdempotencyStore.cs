@@ -6,7 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores the result of each call that has an id, so that a client can retry the call safely (ADR 0082).</summary>
+/// <summary>Stores the outcome of each call that has an id, so that a client can retry the call safely (ADR 0082).</summary>
 /// <remarks>A call reads and writes one row. The <see cref="CallIdSweeper"/> deletes that row after it has expired.</remarks>
 /// <param name="now">The agreed time.</param>
 internal readonly struct IdempotencyStore(ServiceState state, Instant now)
@@ -19,23 +19,28 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     public const long MaxBytesOfStranger = 64 << 20;
 
     private const long MaxBytesOfUser = 16 << 20; // or of a signer
+    private const long MaxFailureBytesOfUser = 1 << 20;
+    private const int QuotaPerFailureRoom = 16;
     private const int MaxSmallResultBytes = 1 << 10;
     private const int RoomPerId = 1000; // beside the result
 
     /// <summary>
-    /// Is added to the retention, because a faulty primary can stamp a call early and its repetition late. It is twice the
-    /// default <see cref="ProtocolOptions.MaxTimestampSkew"/>. Replicas need not agree on that option, so no row may depend on it.
+    /// How long an id is kept. A faulty primary can hold back a request that was sent at the end of the retention, until
+    /// its session expires. That primary can also stamp the first attempt early and the last one late.
     /// </summary>
-    public static TimeSpan SkewMargin => TimeSpan.FromMinutes(1);
-
-    public static string IdRule => $"The id of a call has 1 to {GrainCall.MaxIdChars} characters.";
+    /// <remarks>
+    /// The margin covers the default <see cref="ProtocolOptions.MaxTimestampSkew"/> and as much error of a replica's
+    /// clock, at both ends. Replicas need not agree on that option, so no row may depend on it.
+    /// </remarks>
+    public static TimeSpan LifetimeOf(ProtocolOptions options) =>
+        TimeSpan.FromSeconds(options.CallIdRetentionSeconds) + options.MaxSessionLifetime + TimeSpan.FromMinutes(2);
 
     /// <summary>Derives the key of an id. Each client, each of its users and each signer has ids of its own.</summary>
     /// <exception cref="OperationRejectedException">The id is empty or too long.</exception>
     public static string KeyOf(ClientId owner, GrainCall call, bool isSigned)
     {
-        if (call.Id is not { Length: > 0 and <= GrainCall.MaxIdChars })
-            throw new OperationRejectedException(IdRule);
+        if (GrainCall.FindIdProblem(call.Id!) is { } problem)
+            throw new OperationRejectedException(problem);
         var scope =
             isSigned ? "signed/"
             : call.User is { Name: var user } ? $"{user.Length}/{user}"
@@ -106,7 +111,25 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             {
                 Room = room,
             }
-            : new(spent.ExpiresAt, spent.Digest, Result: default, Room: null, IsResultDropped: true);
+            : new(spent.ExpiresAt, spent.Digest, Result: default, Room: null, SpentIdKind.ResultDropped);
+    }
+
+    /// <summary>Counts a failure in the rooms of its key and its user. Returns null if one of them is used up.</summary>
+    /// <remarks>A call needs no rights to fail, so listed keys have this limit too. One user cannot use up a key's room.</remarks>
+    public SpentId? LimitFailure(SpentId spent, ClientId client, string? user, ProtocolOptions options)
+    {
+        // A stranger's ids have one room for all outcomes.
+        var room = spent.Room ?? $"{Rooms}failed/{client}";
+        var roomOfUser = user is null ? null : HashedKey($"{Rooms}failed/user/", client, user);
+        return
+            state.Get<long>(room) < options.MaxStateBytes / QuotaPerFailureRoom
+            && (roomOfUser is null || state.Get<long>(roomOfUser) < MaxFailureBytesOfUser)
+            ? spent with
+            {
+                Room = room,
+                RoomOfUser = roomOfUser,
+            }
+            : null;
     }
 
     private static string HashedKey(string prefix, ClientId owner, string name)
@@ -123,9 +146,15 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
 
     private void Count(SpentId spent, int sign)
     {
-        if (spent.Room is not { } room)
+        Count(spent.Room, sign * (spent.Result.Length + RoomPerId));
+        Count(spent.RoomOfUser, sign * (spent.Result.Length + RoomPerId));
+    }
+
+    private void Count(string? room, long bytes)
+    {
+        if (room is null)
             return;
-        var used = state.Get<long>(room) + (sign * (spent.Result.Length + RoomPerId));
+        var used = state.Get<long>(room) + bytes;
         Invariant.RequireAtLeast(used, 0, "each stored result counts towards its owner's room");
         if (used > 0)
             state.Put(room, used);

@@ -3,27 +3,54 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
+internal enum SpentIdKind
+{
+    /// <summary>The result is JSON, and is stored as a string. Each outcome of a signed call has this kind.</summary>
+    Returned,
+
+    /// <summary>The call has returned, but its result had no room, and is stored as nil.</summary>
+    ResultDropped,
+
+    /// <summary>The result is the reason for a rejection, and is stored as bytes.</summary>
+    Failed,
+}
+
 /// <summary>The row of one call id. It is stored as an array, because names would double its size.</summary>
 /// <param name="Digest">The <see cref="CallDigest"/>.</param>
-/// <param name="Result">The result, as JSON.</param>
 /// <param name="Room">The key of the counter in which the row counts; null if its owner has no limit.</param>
-/// <param name="IsResultDropped">True if the result had no room. It is then stored as nil.</param>
+/// <param name="RoomOfUser">The key of a second counter, for the failure of a user's call.</param>
 internal readonly record struct SpentId(
     Instant ExpiresAt,
     ReadOnlyMemory<byte> Digest,
     ReadOnlyMemory<byte> Result,
     string? Room,
-    bool IsResultDropped = false
+    SpentIdKind Kind = SpentIdKind.Returned,
+    string? RoomOfUser = null
 )
 {
+    private const int MinMembers = 4;
+
     public static SpentId Read(ReadOnlyMemory<byte> stored)
     {
         var reader = new MessagePackReader(stored);
-        reader.ReadArrayHeader();
+        var members = reader.ReadArrayHeader();
         var expiresAt = new Instant(reader.ReadInt64());
         var digest = reader.ReadBytes()!.Value.First;
-        var result = reader.ReadStringSequence();
-        return new(expiresAt, digest, result?.First ?? default, reader.ReadString(), IsResultDropped: result is null);
+        var (kind, result) = reader.NextMessagePackType switch
+        {
+            MessagePackType.Binary => (SpentIdKind.Failed, reader.ReadBytes()),
+            MessagePackType.Nil => (SpentIdKind.ResultDropped, reader.ReadBytes()),
+            _ => (SpentIdKind.Returned, reader.ReadStringSequence()),
+        };
+        var room = reader.ReadString();
+        return new(
+            expiresAt,
+            digest,
+            result?.First ?? default,
+            room,
+            kind,
+            members > MinMembers ? reader.ReadString() : null
+        );
     }
 
     /// <summary>Reads <see cref="ExpiresAt"/>, for which the first part of a large value is enough.</summary>
@@ -38,14 +65,18 @@ internal readonly record struct SpentId(
     {
         using var buffer = MessagePackBuffer.Rent();
         var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteArrayHeader(4);
+        writer.WriteArrayHeader(RoomOfUser is null ? MinMembers : MinMembers + 1);
         writer.Write(ExpiresAt.Microseconds);
         writer.Write(Digest.Span);
-        if (IsResultDropped)
+        if (Kind == SpentIdKind.ResultDropped)
             writer.WriteNil();
+        else if (Kind == SpentIdKind.Failed)
+            writer.Write(Result.Span);
         else
             writer.WriteString(Result.Span);
         writer.Write(Room);
+        if (RoomOfUser is not null)
+            writer.Write(RoomOfUser);
         writer.Flush();
         state.PutBytes(key, buffer.Bytes.WrittenSpan);
     }

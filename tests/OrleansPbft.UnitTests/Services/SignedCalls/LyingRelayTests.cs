@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -34,11 +35,45 @@ public sealed class LyingRelayTests : IDisposable
     [Fact]
     public async Task A_failure_that_the_relay_reports_is_not_believed_because_it_can_submit_later()
     {
-        var token = await AssertUnknownAsync(static _ => throw new PbftCallExpiredException("Nothing changed."));
+        var token = await AssertUnknownAsync(static _ => throw new PbftCallExpiredException("id", "Nothing changed."));
         AssertDone(_relay.Submit(token));
         _relay.Cluster.Wait(TimeSpan.FromHours(1));
 
         await ResendAsync(token, OtherWeb);
+        Assert.Equal(100, _relay.Cents);
+    }
+
+    [Fact]
+    public async Task A_call_is_signed_again_with_its_id_until_it_has_an_outcome()
+    {
+        List<string> tokens = [];
+        _relay.Behaviour = token =>
+        {
+            tokens.Add(token);
+            if (tokens.Count == 1) // the relay delays it beyond its expiry
+                _relay.Cluster.Wait(_relay.User.Lifetime);
+            var receipt = _relay.Prove(token);
+            return tokens.Count == 2 ? throw new IOException("The receipt is lost.") : receipt;
+        };
+
+        await _relay.Wallet.Deposit();
+
+        Assert.Equal((3, 100), (tokens.Count, _relay.Cents));
+        Assert.Single(tokens.DistinctBy(static token => SignedCall.Parse(Encoding.UTF8.GetBytes(token)).Claims.Id));
+    }
+
+    [Fact]
+    public async Task An_expired_token_does_not_settle_its_id()
+    {
+        var early = _relay.Sign(Deposit, id: "invoice", seconds: 1);
+        var late = _relay.Sign(Deposit, id: "invoice");
+        _relay.Cluster.Wait(TimeSpan.FromSeconds(2));
+
+        var expired = await Assert.ThrowsAsync<PbftCallExpiredException>(() => ResendAsync(early));
+        AssertDone(_relay.Submit(late));
+        await _relay.Wallet.WithCallId(expired.CallId).Deposit();
+
+        Assert.True(expired.MayHaveExecuted);
         Assert.Equal(100, _relay.Cents);
     }
 
@@ -195,7 +230,7 @@ public sealed class LyingRelayTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false, 0, "do not make a new call.")]
+    [InlineData(false, 0, "and never with a new one.")]
     [InlineData(false, 13, "Look at the grain's history.")]
     [InlineData(true, 0, "you can make it again.")]
     public async Task The_error_for_an_unknown_outcome_gives_advice(bool isRead, int hours, string advice)
@@ -205,7 +240,7 @@ public sealed class LyingRelayTests : IDisposable
 
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => ResendAsync(token, OtherWeb));
 
-        Assert.EndsWith(advice, unknown.Message, StringComparison.Ordinal);
+        Assert.Contains(advice, unknown.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -243,7 +278,7 @@ public sealed class LyingRelayTests : IDisposable
         _relay.Behaviour = behaviour;
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(_relay.Wallet.Deposit);
         Assert.True(unknown.InnerException is InvalidDataException or PbftException, $"The lie is broken: {unknown}");
-        return unknown.Token;
+        return unknown.Token!;
     }
 
     private Task<JsonElement> ResendAsync(string token, string server = Web)

@@ -131,6 +131,10 @@ internal sealed class RelayUnderTest : TimeProvider, ICallRelay, IDisposable
 
     public override DateTimeOffset GetUtcNow() => Cluster.Now.ToDateTimeOffset();
 
+    /// <summary>The delays between the attempts of a call take no time.</summary>
+    public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+        base.CreateTimer(callback, state, TimeSpan.Zero, period);
+
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) =>
         Task.FromResult(TestMembers.Key(Web).ClientId);
 
