@@ -33,8 +33,10 @@ public static class PbftRelayExtensions
             && !registered.IsService(typeof(PbftClient))
         )
             throw new InvalidOperationException("The relay needs a client. Call AddPbftClient on the host's services.");
-        return RelayApi.Map(endpoints, pattern, () =>
-            services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<PbftClient>())
+        return InputGuard.AddTo(
+            RelayApi.Map(endpoints, pattern, () =>
+                services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<PbftClient>())
+            )
         );
     }
 
@@ -52,6 +54,6 @@ public static class PbftRelayExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(relay);
-        return RelayApi.Map(endpoints, pattern, () => relay);
+        return InputGuard.AddTo(RelayApi.Map(endpoints, pattern, () => relay));
     }
 }

@@ -54,7 +54,7 @@ internal static class RelayApi
         return routes;
     }
 
-    private static ProblemHttpResult Problem(int status, string code, string detail) =>
+    public static ProblemHttpResult Problem(int status, string code, string detail) =>
         TypedResults.Problem(detail, statusCode: status, extensions: [new("code", code)]);
 
     private static async Task<IResult> SendAsync(ICallRelay relay, HttpRequest request, CancellationToken cancelled)

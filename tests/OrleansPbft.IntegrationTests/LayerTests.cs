@@ -42,7 +42,7 @@ public sealed partial class LayerTests
         ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = (
-            $"{Client} Gateway Admin Storage Node",
+            $"{Client} Gateway AspNetCore Admin Storage Node",
             "Transport | Options | . Clients Epochs Federation Grains LocalCluster OrleansCluster Replicas "
                 + "Routing Upgrades | Health | HttpApi | Dashboard | Hosting"
         ),

@@ -66,20 +66,24 @@ public sealed class CallerEchoSilo : IAsyncLifetime
 
     /// <summary>Sends a request, and returns as soon as the headers have arrived.</summary>
     /// <param name="line">The method, the path and perhaps a body, separated by spaces.</param>
-    internal async Task<HttpResponseMessage> SendAsync(string token, string line, string? user = null)
+    internal Task<HttpResponseMessage> SendAsync(string token, string line, string? user = null) =>
+        SendAsync(token, line, user is null ? [] : [(GrainCaller.Header, user)]);
+
+    /// <inheritdoc cref="SendAsync(string, string, string?)"/>
+    internal async Task<HttpResponseMessage> SendAsync(string token, string line, (string Name, string Value)[] headers)
     {
         var parts = line.Split(' ', 3);
         using var request = new HttpRequestMessage(new(parts[0]), parts[1]);
         request.Headers.Authorization = new("Bearer", token);
-        if (user is not null)
-            request.Headers.Add(GrainCaller.Header, user);
+        foreach (var (name, value) in headers)
+            Assert.True(request.Headers.TryAddWithoutValidation(name, value));
         if (parts is [_, _, var body])
             request.Content = new StringContent(body, Encoding.UTF8, "application/json");
         return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancelled);
     }
 
     /// <summary>Asserts the status of an answer and a part of its body, and returns the body.</summary>
-    /// <inheritdoc cref="SendAsync"/>
+    /// <inheritdoc cref="SendAsync(string, string, string?)"/>
     internal async Task<string> ExpectAsync(string token, string line, string? user, HttpStatusCode status, string part)
     {
         using var response = await SendAsync(token, line, user);

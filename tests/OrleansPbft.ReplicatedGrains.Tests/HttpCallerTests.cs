@@ -15,7 +15,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>The rights of those who call through a silo: its operator, its application, and their users.</summary>
 [Trait("Category", "Long")]
-public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerEchoSilo>, IAsyncLifetime
+public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerEchoSilo>, IAsyncLifetime
 {
     private const string Ada = $$"""{"name":"{{AdaName}}","roles":["teller","admin"]}""";
     private const string Bob = """{"name":"bob@bank","roles":["teller"]}""";
@@ -30,7 +30,6 @@ public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerE
         "GET grains/CallerEchoGrain/history?key=bob@bank",
         """POST grains/CallerEchoGrain/history/proof {"key":"bob@bank","number":1}""",
         "GET grains/CallerEchoGrain/indexes/Notes?value=bob@bank",
-        "GET grains/CallerEchoGrain/indexes/Notes?value=bob@bank&local=true",
         EventsOfBob,
     ];
 
@@ -98,7 +97,8 @@ public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerE
         await ExpectAsync($"POST grains/CallerEchoGrain/Note?key={AdaName}", Ada, OK, "ledgerIndex");
         await ExpectAsync($"GET grains/CallerEchoGrain/state?key={AdaName}", Ada, OK, "by silo");
         await ExpectAsync("GET grains/CallerEchoGrain/keys", user: null, OK, AdaName);
-        foreach (var read in new[] { "state?", "keys?", "events?", "entries?collection=any&" })
+        await ExpectAsync("GET grains/CallerEchoGrain/keys", Eve, Forbidden, "may not read");
+        foreach (var read in new[] { "state?", "events?", "entries?collection=any&" })
             await ExpectAsync($"GET grains/CallerEchoGrain/{read}key={AdaName}", Eve, Forbidden, "may not read");
         await ExpectAsync("GET grains/CallerEchoGrain/state?key=a", Ada, Forbidden, "The user ada@bank of");
         await ExpectAsync("GET grains/CallerEchoGrain/state?key=a", Ada, Forbidden, "the State of CallerEchoGrain/a.");
@@ -107,13 +107,12 @@ public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerE
         await ExpectAsync($"{Find}&value=1", Ada, OK, AdaName);
         await ExpectAsync($"{Find}&from=2", Ada, OK, "[]");
         await ExpectAsync($"{Find}&before=two", Ada, BadRequest, "Int32");
-        await ExpectAsync($"{Find}&local=true", Eve, Forbidden, "may not query");
+        await ExpectAsync($"{Find}&local=true", Ada, BadRequest, "only for the operator");
+        await ExpectAsync(Find, Eve, Forbidden, "may not query");
         await ExpectAsync(Find, user: null, Forbidden, "may not query");
         await ExpectAsync($"{Find}&local=true", user: null, OK, AdaName);
         await ExpectAsync(Find, user: null, Forbidden, "The client silo (");
         await ExpectAsync(Find, Ada, OK, "\"next\":null");
-        foreach (var range in new[] { Find, "GET grains/CallerEchoGrain/entries?key=a&collection=any" })
-            await ExpectAsync($"{range}&values=1", Ada, BadRequest, "has no parameter");
         await ExpectAsync("GET grains/CallerEchoGrain/indexes", Ada, OK, "Ready");
         await ExpectAsync("GET grains/CallerEchoGrain/indexes/Notes/unindexed", user: null, OK, "[]");
         await ExpectAsync($"GET {HttpApi.OpenApiPath}", user: null, OK, "Notes(String Owner, Int32 Count)");
@@ -126,8 +125,6 @@ public sealed class HttpCallerTests(CallerEchoSilo silo) : IClassFixture<CallerE
         // None of these may fall back on the rights of the silo or its operator.
         foreach (var malformed in new[] { "", "null", AdaName, $"{Eve},{Ada}", """{"name":null,"roles":[]}""" })
             await ExpectAsync(Who, malformed, BadRequest, "must be JSON");
-        foreach (var ofOperator in new[] { "GET grains/calls", "GET receipts/0", "POST backup" })
-            await ExpectAsync(ofOperator, Ada, BadRequest, "knows no users");
         var inBody = ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Who)) with
         {
             User = new(AdaName, []),

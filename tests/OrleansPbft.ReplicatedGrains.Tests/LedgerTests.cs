@@ -157,6 +157,8 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         await Assert.ThrowsAsync<InvalidOperationException>(() => deed.Assign(""));
         Assert.Contains("400. The signed call is malformed", await RefusalOfAsync("{}"));
         Assert.Contains("413. A signed call", await RefusalOfAsync(new('e', SignedCall.MaxBytes + 1)));
+        http.DefaultRequestHeaders.Add("Idempotency-Key", "not in the token");
+        Assert.Contains("400. This path does not support the header Idempotency-Key", await RefusalOfAsync("{}"));
         await fixture.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
 
         async Task<string> RefusalOfAsync(string token) =>

@@ -4,8 +4,7 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.Mvc;
-using Microsoft.AspNetCore.OpenApi;
-using Microsoft.OpenApi;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
@@ -19,7 +18,7 @@ namespace OrleansPbft.Server;
 internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpointParameterMetadataProvider
 {
     /// <summary>Has a <see cref="GrainUser"/> as JSON, so that no name can be read as another name or as a role.</summary>
-    public const string Header = TakesUser.Header;
+    public const string Header = InputGuard.UserHeader;
 
     private const string Form = """JSON in ASCII, such as {"name":"ada@bank-a","roles":["teller"]}""";
 
@@ -35,7 +34,7 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
     private IPbftClient Signer => SiloServices.Of(http).Clients.Application.Client;
 
     /// <summary>ASP.NET Core calls this to get a handler's argument.</summary>
-    /// <exception cref="BadHttpRequestException">The header is malformed, empty, or there twice, or the route names no grain.</exception>
+    /// <exception cref="BadHttpRequestException">The header is malformed or empty, or the route names no grain.</exception>
     public static ValueTask<GrainCaller?> BindAsync(HttpContext http)
     {
         // Built-in reads also take subjects such as ~names and ~observers, which the silo's key reads in its own right.
@@ -48,33 +47,19 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
 
     public static void PopulateMetadata(ParameterInfo parameter, EndpointBuilder builder)
     {
-        builder.Metadata.Add(new TakesUser());
+        builder.Metadata.Add(
+            new HttpInput(
+                Header,
+                typeof(string),
+                $"The user for whom the silo calls or reads: {Form}. The silo's key needs a grant for the user's domain.",
+                IsHeader: true
+            )
+        );
         builder.Metadata.Add(OperationLimiter.Marker);
         foreach (var status in new[] { StatusCodes.Status403Forbidden, StatusCodes.Status429TooManyRequests })
             builder.Metadata.Add(
                 new ProducesResponseTypeMetadata(status, typeof(ProblemDetails), ["application/problem+json"])
             );
-    }
-
-    /// <summary>Adds the header to the description of a route, if that route takes a user.</summary>
-    public static Task DescribeAsync(
-        OpenApiOperation operation,
-        OpenApiOperationTransformerContext context,
-        CancellationToken _
-    )
-    {
-        if (context.Description.ActionDescriptor.EndpointMetadata.OfType<TakesUser>().Any())
-            (operation.Parameters ??= []).Add(
-                new OpenApiParameter
-                {
-                    Name = Header,
-                    In = ParameterLocation.Header,
-                    Description =
-                        $"The user for whom the silo calls or reads: {Form}. The silo's key needs a grant for the user's domain.",
-                    Schema = ApiSchemas.ScalarOf(typeof(string)),
-                }
-            );
-        return Task.CompletedTask;
     }
 
     /// <summary>

@@ -3,6 +3,7 @@ using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using Microsoft.OpenApi;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.ReplicatedGrains;
 using static OrleansPbft.Server.ApiSchemas;
 
@@ -17,9 +18,8 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     /// </summary>
     public const string Route = "/v1/grains/{grain}/{method}";
 
-    public const string IdHeader = "Idempotency-Key";
-
     private readonly Dictionary<Type, string> _names = [];
+    private readonly HashSet<Type> _inArguments = [];
     private readonly NullabilityInfoContext _nullability = new();
     private readonly IDictionary<string, IOpenApiSchema> _schemas = document.Components!.Schemas!;
 
@@ -31,11 +31,18 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     {
         var general = document.Paths[Route].Operations![HttpMethod.Post];
         document.Paths.Remove(Route);
+        _inArguments.UnionWith(
+            from grain in classes
+            from method in CallableMethodsOf(grain)
+            from parameter in method.Parameters
+            from part in Codecs.Walk("", parameter.Codec)
+            select part.Codec.Type
+        );
         foreach (var grain in classes)
         {
             Array.ForEach(grain.Indexes, AddIndex);
             AddEvents(grain);
-            foreach (var (method, _) in grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains))
+            foreach (var method in CallableMethodsOf(grain))
             {
                 var title = ToIdentifier(grain.Name + method.Name);
                 var responses = WithSuccess(general, Content(AnswerOf(method, title)));
@@ -48,7 +55,8 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                     Parameters =
                     [
                         .. general.Parameters!.Where(parameter =>
-                            parameter.In != ParameterLocation.Path && (!method.IsReadOnly || parameter.Name != IdHeader)
+                            parameter.In != ParameterLocation.Path
+                            && (!method.IsReadOnly || parameter.Name != InputGuard.IdHeader)
                         ),
                     ],
                     RequestBody = method.Parameters.Any()
@@ -63,6 +71,16 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
 
     [GeneratedRegex("[^A-Za-z0-9_]+", RegexOptions.NonBacktracking)]
     private static partial Regex NotInNames();
+
+    private static IEnumerable<GrainMethod> CallableMethodsOf(GrainClass grain) =>
+        grain.Methods.Where(static entry => !entry.Rule.IsOnlyForGrains).Select(static entry => entry.Method);
+
+    /// <summary>True if an object may lack the member, whichever of the derived classes it has.</summary>
+    private static bool HasDefault(IObjectCodec codec, TypeMember member) =>
+        codec
+            .Derived.Select(static derived => derived.Codec.Type)
+            .Append(codec.Type)
+            .All(type => type.IsAbstract || MemberDefaults.Of(type)?.Has(member) == true);
 
     private static Dictionary<string, OpenApiMediaType> Content(
         IOpenApiSchema schema,
@@ -277,11 +295,16 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
     }
 
     /// <summary>Lists the members of a class, beginning with those that it inherits.</summary>
+    /// <remarks>
+    /// A class has one schema, so that a client can send back what it has read. The schema names no <c>default</c>,
+    /// because openapi-typescript would then require the member again.
+    /// </remarks>
     private IEnumerable<SchemaMember> MembersOf(IObjectCodec codec) =>
         codec.Members.Members.Zip(codec.Members.Children, (member, child) =>
             new SchemaMember(
                 member.Name,
-                SchemaOf(child.Codec, TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field))
+                SchemaOf(child.Codec, TypeNames.IsOfPlatform(codec.Type) ? null : _nullability.Create(member.Field)),
+                IsRequired: !(_inArguments.Contains(codec.Type) && HasDefault(codec, member))
             )
         );
 }

@@ -2,7 +2,7 @@ using System.ComponentModel;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
-using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 
@@ -13,6 +13,13 @@ internal static class GrainsApi
 {
     public const string EventsRoute = "/v1/grains/{grain}/events";
 
+    private static readonly HttpInput CallId = new(
+        InputGuard.IdHeader,
+        typeof(string),
+        "The call's id. Repeated before the id expires, it returns the first result.",
+        IsHeader: true
+    );
+
     private static readonly JsonSerializerOptions EventJson = new(GrainClient.Json)
     {
         Converters = { new PortableJsonConverter() },
@@ -21,8 +28,9 @@ internal static class GrainsApi
     public static void MapGrainsApi(this IEndpointRouteBuilder endpoints)
     {
         var grains = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains");
+        var calls = grains.MapGroup("").WithMetadata(CallId);
         ReceiptFilter
-            .AddTo(grains.MapPost("", CallAsync))
+            .AddTo(calls.MapPost("", CallAsync))
             .AllowApplication()
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
@@ -30,7 +38,7 @@ internal static class GrainsApi
                 "Calls a replicated grain. With an id, the call can be repeated before the id expires, and returns the first result."
             );
         ReceiptFilter
-            .AddTo(grains.MapPost("/{grain}/{method}", CallByNameAsync))
+            .AddTo(calls.MapPost("/{grain}/{method}", CallByNameAsync))
             .AllowApplication()
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems();
@@ -73,7 +81,6 @@ internal static class GrainsApi
             .WithSummary("The fields, states and waiting work of a grain; null if it has none.");
         data.MapIndexesApi();
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
-            .AddEndpointFilter(RangeParameters.RefuseOthersThan("key", "collection", "after", "limit"))
             .AllowApplication()
             .Produces<EntryPageDocument>()
             .WithSummary("A page of one of a grain's durable collections.");
@@ -211,11 +218,6 @@ internal static class GrainsApi
         string grain,
         string method,
         [Description("The grain's key.")] string key,
-        [
-            FromHeader(Name = GrainOperations.IdHeader),
-            Description("The call's id. Repeated before the id expires, it returns the first result.")
-        ]
-            string? id,
         Dictionary<string, JsonElement>? arguments,
         GrainCaller caller,
         SiloServices silo,
@@ -226,7 +228,7 @@ internal static class GrainsApi
         try
         {
             var named = silo.GrainClasses.Get(grain).Get(method).Method.NameArguments(arguments ?? []);
-            return CallAsync(new(grain, key, method, named, id), caller, silo, http, cancelled);
+            return CallAsync(new(grain, key, method, named), caller, silo, http, cancelled);
         }
         catch (OperationRejectedException refusal)
         {
@@ -244,6 +246,15 @@ internal static class GrainsApi
     {
         if (call.User is not null)
             throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
+        if (http.Request.Headers[CallId.Name] is [var id])
+        {
+            if (call.Id is not null && call.Id != id)
+                throw new BadHttpRequestException(
+                    $"The body's id differs from the header {CallId.Name}. Send only one of them."
+                );
+            call = call with { Id = id };
+        }
+
         var method = RequireClass(silo, call.Grain).Find(call.Call)?.Method
             ?? throw new BadHttpRequestException(
                 $"The grain {call.Grain} has no method '{call.Call}'. GET /v1/grains lists all."

@@ -28,18 +28,16 @@ internal static class GrainsHttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(0, GrainsJson.Default)
         );
         server.AddProblemDetails(static problems => problems.CustomizeProblemDetails += ExplainMediaType);
-        server.AddOpenApi("v1", static openApi => openApi
-                .AddOperationTransformer(GrainCaller.DescribeAsync)
-                .AddDocumentTransformer(
-                    static (document, context, _) =>
-                    {
-                        Complete(document.Components!.Schemas!);
-                        new GrainOperations(document).Add(
-                            context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
-                        );
-                        return Task.CompletedTask;
-                    }
-                ));
+        server.AddOpenApi("v1", static openApi => openApi.AddDocumentTransformer(
+                static (document, context, _) =>
+                {
+                    Complete(document.Components!.Schemas!);
+                    new GrainOperations(document).Add(
+                        context.ApplicationServices.GetRequiredService<SiloServices>().GrainClasses.All
+                    );
+                    return Task.CompletedTask;
+                }
+            ));
     }
 
     public static void Map(IEndpointRouteBuilder api)

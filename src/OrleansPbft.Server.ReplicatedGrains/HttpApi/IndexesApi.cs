@@ -19,7 +19,6 @@ internal static class IndexesApi
             .WithSummary("The indexes of a grain type, and how far each is filled.");
         indexes
             .MapGet("/{index}", FindAsync)
-            .AddEndpointFilter(RangeParameters.RefuseOthersThan("after", "limit", "local"))
             .AllowApplication()
             .Produces<IndexPage>()
             .ProducesOrderingProblems()
@@ -42,10 +41,11 @@ internal static class IndexesApi
         [AsParameters] RangeParameters range,
         [Description("The 'next' of the previous page.")] string? after,
         int limit = 100,
-        [Description("True to ask only this silo's replica, with the operator's rights. Ignored for all others.")]
-            bool local = false
+        [Description("True to ask only this silo's replica. Only the operator may, without a user.")] bool local = false
     )
     {
+        if (local && !caller.IsOperator)
+            throw new BadHttpRequestException("local is only for the operator, without a user. Leave it out.");
         var query = GrainCall.FindKeys(grain, index, range.ToQuery(), after, limit);
         return local ? caller.ReadAsync(query) : caller.AskReplicasAsync(query);
     }

@@ -23,21 +23,5 @@ internal sealed class RangeParameters
     [FromQuery(Name = "descending"), Description("True to begin with the largest value.")]
     public bool? Descending { get; set; }
 
-    /// <summary>Makes a filter that refuses unknown parameters, because ignoring a misspelt one would widen the range.</summary>
-    /// <param name="ofRoute">The route's parameters beside those of the range.</param>
-    public static Func<EndpointFilterInvocationContext, EndpointFilterDelegate, ValueTask<object?>> RefuseOthersThan(
-        params string[] ofRoute
-    )
-    {
-        string[] known = ["value", "prefix", "from", "before", "descending", .. ofRoute];
-        return (invocation, next) =>
-            invocation.HttpContext.Request.Query.Keys.Except(known, StringComparer.OrdinalIgnoreCase).FirstOrDefault()
-                is { } unknown
-                ? throw new BadHttpRequestException(
-                    $"This path has no parameter '{unknown}'. It has: {string.Join(", ", known)}."
-                )
-                : next(invocation);
-    }
-
     public RangeQuery ToQuery() => new(Values ?? [], Prefix, From, Before, Descending ?? false);
 }

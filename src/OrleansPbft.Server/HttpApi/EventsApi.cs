@@ -50,6 +50,8 @@ internal static class EventsApi
             return TypedResults.Ok(new EventListDocument { Items = items });
         }
 
+        if (context.Request.Query.ContainsKey(nameof(limit)))
+            throw new BadHttpRequestException("A stream has no limit. Leave it out, or ask for JSON.");
         if (!streams.TryEnter())
             return streams.Refuse(context.Response);
         try

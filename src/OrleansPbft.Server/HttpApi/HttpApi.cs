@@ -1,8 +1,11 @@
 using System.Text.Json.Serialization;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
+using Microsoft.AspNetCore.OpenApi;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.OpenApi;
 using OrleansPbft.Admin;
+using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 
@@ -55,6 +58,7 @@ internal static class HttpApi
         services.AddExceptionHandler<ProblemMapper>();
         services.AddOpenApi("v1", static openApi => openApi
                 .AddOperationTransformer(RequestGuard.DescribeAsync)
+                .AddOperationTransformer(DescribeInputsAsync)
                 .AddDocumentTransformer(
                     static (document, _, _) =>
                     {
@@ -78,11 +82,10 @@ internal static class HttpApi
         app.UseExceptionHandler();
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
-        app.Use(RequestGuard.RefuseIgnoredUserAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
         app.MapOpenApi("/openapi/{documentName}.json").AllowApplication();
         app.MapHealthApi();
-        var api = app.MapGroup("").WithMetadata(new BodyLimit(silo.Epochs));
+        var api = InputGuard.AddTo(app.MapGroup("")).WithMetadata(new BodyLimit(silo.Epochs));
         api.MapClusterApi(silo.Links);
         api.MapMembersApi();
         api.MapFaultApi();
@@ -123,6 +126,26 @@ internal static class HttpApi
     /// makes data a third longer, and JSON escapes even more.
     /// </summary>
     internal static long MaxBodyBytes(int maxRequestBytes) => (2L * maxRequestBytes) + (64 << 10);
+
+    /// <summary>Adds the inputs that are no parameters of a route's handler to its description.</summary>
+    private static Task DescribeInputsAsync(
+        OpenApiOperation operation,
+        OpenApiOperationTransformerContext context,
+        CancellationToken _
+    )
+    {
+        foreach (var input in context.Description.ActionDescriptor.EndpointMetadata.OfType<HttpInput>())
+            (operation.Parameters ??= []).Add(
+                new OpenApiParameter
+                {
+                    Name = input.Name,
+                    In = input.IsHeader ? ParameterLocation.Header : ParameterLocation.Query,
+                    Description = input.Description,
+                    Schema = ApiSchemas.ScalarOf(input.Type),
+                }
+            );
+        return Task.CompletedTask;
+    }
 
     /// <summary>Refuses a body whose declared length is too large, but lets the server read it to its end.</summary>
     /// <remarks>

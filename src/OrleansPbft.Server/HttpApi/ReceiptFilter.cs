@@ -1,4 +1,4 @@
-using Microsoft.OpenApi;
+using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 
@@ -27,20 +27,8 @@ internal sealed class ReceiptFilter(bool isWanted)
         where TBuilder : IEndpointConventionBuilder =>
         endpoints
             .AddEndpointFilter(InvokeAsync)
-            .AddOpenApiOperationTransformer(
-                static (operation, _, _) =>
-                {
-                    (operation.Parameters ??= []).Add(
-                        new OpenApiParameter
-                        {
-                            Name = Parameter,
-                            In = ParameterLocation.Query,
-                            Description = "true: add a receipt to the answer. A read is then ordered.",
-                            Schema = new OpenApiSchema { Type = JsonSchemaType.Boolean },
-                        }
-                    );
-                    return Task.CompletedTask;
-                }
+            .WithMetadata(
+                new HttpInput(Parameter, typeof(bool), "true: add a receipt to the answer. A read is then ordered.")
             );
 
     /// <summary>

@@ -98,16 +98,6 @@ internal static class RequestGuard
         return isAllowed ? next(context) : RefuseAsync(context, caller);
     }
 
-    /// <summary>Refuses a user at a route that takes none, where the request would have all rights of its token.</summary>
-    public static Task RefuseIgnoredUserAsync(HttpContext http, RequestDelegate next) =>
-        http.Request.Headers.ContainsKey(TakesUser.Header)
-        && http.GetEndpoint() is RouteEndpoint route
-        && route.Metadata.GetMetadata<TakesUser>() is null
-            ? throw new BadHttpRequestException(
-                $"This path knows no users, so the request would have all rights of its token. Send it without {TakesUser.Header}."
-            )
-            : next(http);
-
     // A browser lets another site's page send requests, and only hides the responses. That protects plain reads. It
     // does not protect writes, WebSocket upgrades, or reads that the replicas order and record like writes.
     private static bool MayChangeSomething(HttpRequest request) =>
@@ -157,10 +147,4 @@ internal static class RequestGuard
     }
 
     private sealed class ForApplication;
-}
-
-/// <summary>Marks a route that acts for the user whom the <see cref="Header"/> names.</summary>
-internal sealed class TakesUser
-{
-    public const string Header = "Pbft-User";
 }

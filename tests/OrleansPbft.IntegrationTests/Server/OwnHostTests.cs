@@ -183,7 +183,9 @@ public sealed class OwnHostTests : IAsyncDisposable
         foreach (var path in paths.Append("/health/ready"))
         {
             using var answer = await _http.GetAsync(
-                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal) + "?key=a&collection=a",
+                Ours(app)
+                    + path.Replace("{id}", "0", StringComparison.Ordinal)
+                    + (path is "/v1/history" ? "?key=a" : ""),
                 Cancelled
             );
             Assert.True(

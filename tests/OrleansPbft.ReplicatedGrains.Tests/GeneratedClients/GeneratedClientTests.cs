@@ -74,10 +74,12 @@ public sealed class GeneratedClientTests : IAsyncLifetime
             missing: null
             id: 9007199254740993
             rate: 0.6666666666666666666666666667
+            lacking: 400
             state: 9007199254740993
             event: 9007199254740993
             refused: rejected An id cannot shrink. {"id":"9007199254740993"}
             repeated: 9007199254740995 9007199254740995
+            read with an id: 400
             mistyped: 400
             without a grant: 403
             counter: 9007199254740993
@@ -86,6 +88,7 @@ public sealed class GeneratedClientTests : IAsyncLifetime
             await RunNodeAsync("client.js", [Address])
         );
         await AssertOnlyTheMemoChangedAsync("copy");
+        await AssertOnlyTheMemoChangedAsync("defaults");
         await RunSignedClientAsync();
     }
 

@@ -89,7 +89,7 @@ public static class Calls
             Call = "Renumber",
             Args = [2],
         };
-        Assert.Equal($"{Id + 4}", $"{(await client.GrainsAsync(null, null, call)).Answer}");
+        Assert.Equal($"{Id + 4}", $"{(await client.GrainsAsync(null, null, null, call)).Answer}");
         Assert.Null((await client.KeysAsync("OrderDesk", null, null, null)).Next);
         Assert.Equal(4, (await client.StatusAsync()).Replicas.Count);
     }
