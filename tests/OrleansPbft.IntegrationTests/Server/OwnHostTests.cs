@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Http.Json;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Configuration.Memory;
@@ -177,15 +178,13 @@ public sealed class OwnHostTests : IAsyncDisposable
         var paths = (await _http.GetFromJsonAsync<JsonElement>($"{Ours(app)}/openapi/v1.json", Cancelled))
             .GetProperty("paths")
             .EnumerateObject()
-            .Select(static path => path.Name);
+            .Select(static path => path.Name + RequiredQueryOf(path.Value));
 
         Assert.Contains("/v1/status", paths);
         foreach (var path in paths.Append("/health/ready"))
         {
             using var answer = await _http.GetAsync(
-                Ours(app)
-                    + path.Replace("{id}", "0", StringComparison.Ordinal)
-                    + (path is "/v1/history" ? "?key=a" : ""),
+                Ours(app) + path.Replace("{id}", "0", StringComparison.Ordinal),
                 Cancelled
             );
             Assert.True(
@@ -193,6 +192,16 @@ public sealed class OwnHostTests : IAsyncDisposable
                 $"{path}: {answer.StatusCode}"
             );
         }
+
+        static QueryString RequiredQueryOf(JsonElement path) =>
+            path.TryGetProperty("get", out var read) && read.TryGetProperty("parameters", out var parameters)
+                ? QueryString.Create(
+                    from parameter in parameters.EnumerateArray()
+                    where
+                        parameter.GetProperty("in").ValueEquals("query") && parameter.TryGetProperty("required", out _)
+                    select KeyValuePair.Create(parameter.GetProperty("name").GetString()!, (string?)"a")
+                )
+                : default;
     }
 
     [Fact]
