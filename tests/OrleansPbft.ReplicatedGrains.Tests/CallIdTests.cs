@@ -100,7 +100,7 @@ public sealed class CallIdTests
     {
         for (var call = 0; call < 120; call++)
         {
-            _grains.Wait(Retention / 6);
+            _grains.Wait(TimeSpan.FromSeconds(30));
             Draw($"{call}");
         }
 

@@ -56,6 +56,23 @@ public sealed partial class HttpCallerTests
     }
 
     [Fact]
+    public async Task Only_the_outcome_of_an_id_says_that_the_call_has_not_run()
+    {
+        const string Recur = "POST grains/CallerEchoGrain/Recur?key=settled";
+        var stranger = (GrainCaller.Header, """{"name":"eve@rival","roles":[]}""");
+
+        Assert.Equal(("forbidden", false), await ProblemAsync(Recur, Forbidden, (GrainCaller.Header, Eve)));
+        Assert.Equal(("outcome-unknown", true), await ProblemAsync(Recur, ServiceUnavailable, stranger));
+        Assert.Equal(("malformed", true), await ProblemAsync("POST grains/CallerEchoGrain/Gone?key=a", BadRequest));
+
+        async Task<(string, bool)> ProblemAsync(string line, HttpStatusCode status, params (string, string)[] headers)
+        {
+            var problem = JsonNode.Parse(await AnswerAsync(line, status, [(IdHeader, "settled"), .. headers]))!;
+            return ($"{problem["code"]}", (bool)problem["mayHaveExecuted"]!);
+        }
+    }
+
+    [Fact]
     public async Task A_refused_request_executes_nothing()
     {
         const string Note = "POST grains/CallerEchoGrain/Note?key=refused";

@@ -249,7 +249,11 @@ public sealed class NotAgreedTests : LogbookRig
         );
 
         await AssertWritesAsync("client", name => client.GetGrain<ILogbook>(name));
-        await AssertWritesAsync("user with ids", name => user.GetGrain<ILogbook>(name).WithCallId($"{Guid.NewGuid()}"));
+        await AssertWritesAsync(
+            "user with ids",
+            name => user.GetGrain<ILogbook>(name).WithCallId($"{Guid.NewGuid()}"),
+            hasIds: true
+        );
         await AssertWritesAsync("forwarder", name => cluster.Client.GetGrain<ILogbook>(name));
         await AssertWritesAsync("client grain", name =>
             cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>().GetGrain<ILogbook>(name)
@@ -269,15 +273,15 @@ public sealed class NotAgreedTests : LogbookRig
     }
 
     /// <summary>Makes concurrent calls, which share requests. Each good call must be executed exactly once.</summary>
-    private static async Task AssertWritesAsync(string name, Func<string, ILogbook> getLogbook)
+    private static async Task AssertWritesAsync(string name, Func<string, ILogbook> getLogbook, bool hasIds = false)
     {
         Task<int>[] calls =
         [
             .. Enumerable.Range(0, 16).Select(i => getLogbook(i is 5 or 11 ? "differing" : name).Note("x")),
         ];
 
-        await AssertNotAgreedAsync(calls[5], "Logbook/differing.Note");
-        await AssertNotAgreedAsync(calls[11], "Logbook/differing.Note");
+        await AssertNotAgreedAsync(calls[5], "Logbook/differing.Note", hasIds);
+        await AssertNotAgreedAsync(calls[11], "Logbook/differing.Note", hasIds);
         Assert.Equal(
             Enumerable.Range(1, 14),
             (await Task.WhenAll(calls.Where(static (_, i) => i is not (5 or 11)))).Order()
@@ -285,9 +289,12 @@ public sealed class NotAgreedTests : LogbookRig
         Assert.Equal(15, await getLogbook(name).Note("x"));
     }
 
-    private static async Task AssertNotAgreedAsync(Task call, string name)
+    private static async Task AssertNotAgreedAsync(Task call, string name, bool hasId = false)
     {
-        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => call);
+        var thrown = await Assert.ThrowsAnyAsync<PbftException>(() => call);
+        var failure = Assert.IsType<PbftOperationException>(
+            hasId ? Assert.IsType<PbftOutcomeUnknownException>(thrown).InnerException : thrown
+        );
         Assert.Equal(
             (ExecutionStatus.NotAgreed, "not-agreed", false),
             (failure.Status, failure.Code, failure.MayHaveExecuted)

@@ -60,7 +60,7 @@ public sealed class SignedCallLimitTests : IDisposable
         Run(Sign(nameof(IMemo.Write), "1"));
 
         Assert.Contains("returned", $"{Run(Sign(nameof(IMemo.Delete)), isFull: true).Result}");
-        Assert.Equal(ExecutionStatus.Rejected, Run(Sign(nameof(IMemo.Delete)), isFull: true).Result.Status);
+        Assert.Equal(ExecutionStatus.Failed, Run(Sign(nameof(IMemo.Delete)), isFull: true).Result.Status);
     }
 
     [Fact]

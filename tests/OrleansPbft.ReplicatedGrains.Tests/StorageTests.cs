@@ -105,15 +105,15 @@ public sealed class StorageTests : IDisposable
     }
 
     [Fact]
-    public void A_refused_call_does_not_use_up_its_id_and_an_earlier_call_keeps_its_answer()
+    public void A_full_state_settles_only_the_id_of_a_deletion_and_an_earlier_call_keeps_its_answer()
     {
         var (earlier, later) = (Call("a", "Resize", 1) with { Id = "1" }, Call("a", "Resize", 2) with { Id = "2" });
         Execute(earlier);
         Fill();
 
-        Assert.Equal(["1", Refused], Execute(earlier, later));
+        Assert.Equal(["1", Refused.Replace("Rejected", "Failed", StringComparison.Ordinal)], Execute(earlier, later));
 
-        Execute(Call("large", "Clear"));
+        Execute(Call("large", "Clear") with { Id = "3" });
         Assert.Equal(["2"], Execute(later));
     }
 

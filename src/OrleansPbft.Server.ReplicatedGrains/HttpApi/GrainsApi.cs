@@ -16,7 +16,7 @@ internal static class GrainsApi
     private static readonly HttpInput CallId = new(
         InputGuard.IdHeader,
         typeof(string),
-        "The call's id. Repeated before the id expires, it returns the first result.",
+        "The call's id. Repeated before the id expires, it gets the first result or failure.",
         IsHeader: true
     );
 
@@ -35,7 +35,7 @@ internal static class GrainsApi
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
             .WithSummary(
-                "Calls a replicated grain. With an id, the call can be repeated before the id expires, and returns the first result."
+                "Calls a replicated grain. With an id, the call can be repeated before the id expires, and gets the first result or failure."
             );
         ReceiptFilter
             .AddTo(calls.MapPost("/{grain}/{method}", CallByNameAsync))
@@ -269,11 +269,21 @@ internal static class GrainsApi
             return tooLarge;
         // Get the client only after the grain was found, because creating the client requires a cluster with replicated
         // grains.
-        var answer = await new GrainClient(ReceiptFilter.Track(http, caller.Client)).AskAsync(
-            call,
-            method.IsReadOnly,
-            cancelled
-        );
+        GrainAnswer answer;
+        try
+        {
+            answer = await new GrainClient(ReceiptFilter.Track(http, caller.Client)).AskAsync(
+                call,
+                method.IsReadOnly,
+                cancelled
+            );
+        }
+        // The caller repeats the call, because only the caller knows how long it can wait.
+        catch (PbftException failure) when (call.Id is not null && !failure.IsFinal)
+        {
+            throw CallRetry.ToUnknown(call.Id, failure);
+        }
+
         return TypedResults.Ok(
             new OperationAnswer
             {

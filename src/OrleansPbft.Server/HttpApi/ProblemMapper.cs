@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text.Json;
 using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Mvc;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
@@ -30,7 +31,7 @@ internal sealed class ProblemMapper : IExceptionHandler
                 await WriteAsync(context, malformed.StatusCode, "malformed", DescribeMalformed(malformed));
                 return true;
             case PbftException failure:
-                if (failure is PbftBusyException busy)
+                if (AsBusy(failure) is { } busy)
                     context.Response.Headers.RetryAfter = SecondsOf(busy.RetryAfter);
                 await WriteAsync(
                     context,
@@ -140,6 +141,8 @@ internal sealed class ProblemMapper : IExceptionHandler
         };
         problem.Detail ??= detail;
         problem.Extensions.TryAdd("code", code);
+        if (HasCallId(context.HttpContext))
+            problem.Extensions.TryAdd("mayHaveExecuted", true);
         if (context.HttpContext.Features.Get<ReceiptFilter>() is not { } ordered)
             return;
         if (ordered.LedgerIndex is { } index)
@@ -186,9 +189,19 @@ internal sealed class ProblemMapper : IExceptionHandler
             PbftOperationException { Status: ExecutionStatus.Rejected } => StatusCodes.Status400BadRequest,
             PbftOperationException => StatusCodes.Status422UnprocessableEntity,
             PbftCallIdConflictException or PbftResultDroppedException => StatusCodes.Status409Conflict,
-            PbftBusyException => StatusCodes.Status429TooManyRequests,
+            _ when AsBusy(failure) is not null => StatusCodes.Status429TooManyRequests,
             _ => StatusCodes.Status503ServiceUnavailable,
         };
+
+    private static PbftBusyException? AsBusy(PbftException failure) =>
+        (failure is PbftOutcomeUnknownException ? failure.InnerException : failure) as PbftBusyException;
+
+    /// <summary>True for a grain call with an id, of which another attempt may have run although this one was refused.</summary>
+    private static bool HasCallId(HttpContext http) =>
+        http.Request.Headers.ContainsKey(InputGuard.IdHeader)
+        && (http.Features.Get<IExceptionHandlerFeature>()?.Endpoint ?? http.GetEndpoint())
+            ?.Metadata.OfType<HttpInput>()
+            .Any(static input => input.Name == InputGuard.IdHeader) == true;
 
     private static bool IsForbidden(PbftException failure) =>
         (failure as PbftOperationException)?.Details?.ClassName == typeof(UnauthorizedAccessException).FullName;

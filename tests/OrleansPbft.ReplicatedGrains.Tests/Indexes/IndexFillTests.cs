@@ -15,6 +15,20 @@ public sealed class IndexFillTests
     private static readonly OperationContext Later = new(new(1), new(2_000_000_000_000_000), new(9999), 0, 0);
 
     [Fact]
+    public async Task A_call_that_needs_a_filling_index_leaves_its_id_unsettled()
+    {
+        var tester = Start<TrimmingAsset>(await StoreAsync<PlainAsset>(["ann"]));
+        var asset = tester.Asset("0").WithCallId("a");
+
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
+            asset.StoreAndFind(new("ann"), "ann")
+        );
+        Assert.IsType<PbftIndexNotReadyException>(unknown.InnerException);
+        tester.RunReminders();
+        await asset.StoreAndFind(new("ann"), "ann");
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task A_fill_shows_its_progress_and_survives_writes_restarts_and_a_second_upgrade()
     {

@@ -48,7 +48,7 @@ public sealed class ScaleOutTests : IDisposable
                     .Append(silo.Office())
             )
             {
-                var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+                var refusal = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
                     office.WithCallId("first").Sell("first")
                 );
                 Assert.Contains("the same client key", refusal.Message, StringComparison.Ordinal);

@@ -168,7 +168,7 @@ public sealed class SignedCallTests : IDisposable
     {
         var write = TryWhenFull(_relay.Sign(Deposit));
 
-        Assert.Equal(ExecutionStatus.Rejected, write.Result.Status);
+        Assert.Equal(ExecutionStatus.Failed, write.Result.Status);
         Assert.Empty(write.Changes);
         Assert.Contains(
             Zoe,

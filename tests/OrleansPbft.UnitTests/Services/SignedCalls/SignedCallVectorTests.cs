@@ -48,8 +48,8 @@ public sealed class SignedCallVectorTests
             ) switch
             {
                 null => "returned",
-                PbftOutcomeUnknownException => "unknown",
                 PbftCallExpiredException => "expired",
+                PbftOutcomeUnknownException => "unknown",
                 PbftCallIdConflictException => "conflict",
                 UnauthorizedAccessException or PbftOperationException => "failed",
                 var other => $"{other}",
