@@ -13,10 +13,13 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 
 public static class Examples
 {
-    public static async Task Call(HttpClient http)
+    public static async Task Call()
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256); // or a key in a smart card
         var trusted = await ClusterInfo.LoadAsync("cluster.json"); // not from the relay
+        using var http = new HttpClient(
+            new SocketsHttpHandler { PooledConnectionIdleTimeout = TimeSpan.FromSeconds(2) }
+        );
         var ada = new SigningClient(key, trusted, new HttpCallRelay(http, new("https://bank.example/relay")));
         KeyConsent consent = ada.CreateConsent("bank"); // send this to the bank
 

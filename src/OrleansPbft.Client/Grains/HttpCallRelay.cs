@@ -5,7 +5,14 @@ using OrleansPbft.Client;
 namespace OrleansPbft;
 
 /// <summary>Reaches the relay that a web server has added with <c>MapPbftRelay</c>, or a silo's <c>/v1/relay</c>.</summary>
-/// <param name="http">Has the time-out, and whatever credentials the server demands. The caller disposes of it.</param>
+/// <remarks>
+/// HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy of it goes over
+/// another connection every 3 s, and the first answer counts. A relay submits the copies of a token only once.
+/// </remarks>
+/// <param name="http">
+/// Has the time-out, and whatever credentials the server demands. The caller disposes of it. Set its handler's
+/// <see cref="SocketsHttpHandler.PooledConnectionIdleTimeout"/> to 2 s, or each dead connection in its pool costs 3 s.
+/// </param>
 /// <param name="address">The relay's address, such as <c>https://bank.example/relay</c>.</param>
 public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
 {
@@ -13,21 +20,21 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
     private const int MaxResponseBytes = 64 << 20;
     private const int MaxQuotedChars = 500;
 
-    /// <inheritdoc/>
-    public async Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default)
-    {
-        using var request = new HttpRequestMessage(HttpMethod.Get, address);
-        return ClientId.TryParse(FindMember(await RequestAsync(request, cancellationToken), "relay"), out var id)
-            ? id
-            : throw new PbftConnectionException($"There is no relay at {address}.", mayHaveExecuted: false);
-    }
+    private static readonly TimeSpan HedgeAfter = TimeSpan.FromSeconds(3);
+
+    internal TimeProvider Time { get; init; } = TimeProvider.System;
 
     /// <inheritdoc/>
-    public async Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
+    public async Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) =>
+        ClientId.TryParse(FindMember(await HedgeAsync(token: null, cancellationToken), "relay"), out var id)
+            ? id
+            : throw new PbftConnectionException($"There is no relay at {address}.", mayHaveExecuted: false);
+
+    /// <inheritdoc/>
+    public Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Post, address);
-        request.Content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
-        return await RequestAsync(request, cancellationToken);
+        ArgumentNullException.ThrowIfNull(token);
+        return HedgeAsync(token, cancellationToken);
     }
 
     private static string? FindMember(string json, string name)
@@ -51,8 +58,30 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
             text.Take(MaxQuotedChars).Select(static character => char.IsControl(character) ? ' ' : character)
         );
 
-    private async Task<string> RequestAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    /// <summary>The first request stays open, because it may only be slow. Each copy replaces the one before.</summary>
+    private async Task<string> HedgeAsync(string? token, CancellationToken cancellationToken)
     {
+        using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var first = RequestAsync(token, ended.Token);
+        for (var isFirst = true; ; isFirst = false)
+        {
+            using var replaced = CancellationTokenSource.CreateLinkedTokenSource(ended.Token);
+            var due = Task.Delay(HedgeAfter, Time, replaced.Token);
+            var newest = isFirst ? first : RequestAsync(token, replaced.Token);
+            var winner = await Task.WhenAny(first, newest, due);
+            await (winner == due ? replaced : ended).CancelAsync();
+            if (winner is Task<string> answer)
+                return await answer;
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+    }
+
+    /// <param name="token">Null to ask for the relay's id.</param>
+    private async Task<string> RequestAsync(string? token, CancellationToken cancellationToken)
+    {
+        using var request = new HttpRequestMessage(token is null ? HttpMethod.Get : HttpMethod.Post, address);
+        if (token is not null)
+            request.Content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
         using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         timeout.CancelAfter(http.Timeout); // the client's own ends with the headers

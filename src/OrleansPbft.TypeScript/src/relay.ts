@@ -4,6 +4,7 @@ import { parseObject } from './json.js';
 /** Keeps a hostile relay from filling the memory. */
 const maxResponseCharacters = 64 << 20;
 const maxQuotedCharacters = 500;
+const hedgeAfterMilliseconds = 3000;
 
 /** A server that passes signed calls to the cluster. Nothing that it answers is trusted. */
 export interface Relay {
@@ -25,13 +26,41 @@ export class HttpRelay implements Relay {
   }
 
   async getId(signal: AbortSignal): Promise<string> {
-    return String(parseObject(await this.#request({ signal }), "The relay's answer").relay);
+    return String(parseObject(await this.#hedge({}, signal), "The relay's answer").relay);
   }
 
   send(token: string, signal: AbortSignal): Promise<string> {
     const headers = new Headers(this.#options.headers);
     headers.set('Content-Type', 'application/jose');
-    return this.#request({ method: 'POST', headers, body: token, signal });
+    return this.#hedge({ method: 'POST', headers, body: token }, signal);
+  }
+
+  /**
+   * HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy goes over another
+   * connection every 3 s. The first request stays open, because it may only be slow. Each copy replaces the one before.
+   */
+  async #hedge(request: RequestInit, signal: AbortSignal): Promise<string> {
+    const first = new AbortController();
+    let copy = new AbortController();
+    let timer: ReturnType<typeof setInterval> | undefined;
+    const abort = () => first.abort(signal.reason);
+    signal.addEventListener('abort', abort);
+    if (signal.aborted) abort();
+    try {
+      return await new Promise((resolve, reject) => {
+        this.#request({ ...request, signal: first.signal }).then(resolve, reject);
+        timer = setInterval(() => {
+          copy.abort();
+          const own = (copy = new AbortController()).signal;
+          this.#request({ ...request, signal: own }).then(resolve, (error: unknown) => own.aborted || reject(error));
+        }, hedgeAfterMilliseconds);
+      });
+    } finally {
+      clearInterval(timer);
+      signal.removeEventListener('abort', abort);
+      first.abort();
+      copy.abort();
+    }
   }
 
   async #request(request: RequestInit): Promise<string> {

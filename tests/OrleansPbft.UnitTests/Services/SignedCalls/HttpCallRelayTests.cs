@@ -1,4 +1,6 @@
 using System.Net;
+using System.Threading.Channels;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests.SignedCalls;
 
@@ -18,11 +20,59 @@ public sealed class HttpCallRelayTests
     public Task A_huge_answer_is_not_read() =>
         Assert.ThrowsAsync<HttpRequestException>(() => SendAsync("", length: 65 << 20));
 
+    /// <summary>The first request answers if the call was slow, and a copy if the first connection was dead.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(2)]
+    public async Task An_unanswered_request_is_copied_every_3_s_and_the_first_answer_counts(int answering)
+    {
+        var time = new ManualTime();
+        using var handler = new WaitingHandler();
+        using var http = new HttpClient(handler);
+        var relay = new HttpCallRelay(http, new("http://relay.invalid")) { Time = time };
+
+        var call = relay.SendAsync("token", TestContext.Current.CancellationToken);
+        List<Exchange> sent = [await handler.NextAsync()];
+        for (var i = 0; i < 2; i++)
+        {
+            time.Advance(TimeSpan.FromSeconds(3));
+            sent.Add(await handler.NextAsync());
+        }
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => sent[1].Answer.Task.InTime());
+        sent[answering].Answer.SetResult("receipt");
+
+        Assert.Equal("receipt", await call.InTime());
+        Assert.Equal(["token", "token", "token"], sent.Select(static exchange => exchange.Body));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => sent[2 - answering].Answer.Task.InTime());
+        Assert.Equal(0, time.Armed);
+    }
+
     private static async Task SendAsync(string answer, long? length)
     {
         using var handler = new RefusingHandler(answer, length);
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         await new HttpCallRelay(http, new("http://relay.invalid")).SendAsync("", TestContext.Current.CancellationToken);
+    }
+
+    private sealed record Exchange(string Body, TaskCompletionSource<string> Answer);
+
+    private sealed class WaitingHandler : HttpMessageHandler
+    {
+        private readonly Channel<Exchange> _sent = Channel.CreateUnbounded<Exchange>();
+
+        public Task<Exchange> NextAsync() => _sent.Reader.ReadAsync().AsTask().InTime();
+
+        protected override async Task<HttpResponseMessage> SendAsync(
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
+        {
+            var answer = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+            await using var cancellation = cancellationToken.Register(() => answer.TrySetCanceled(cancellationToken));
+            _sent.Writer.TryWrite(new(await request.Content!.ReadAsStringAsync(cancellationToken), answer));
+            return new(HttpStatusCode.OK) { Content = new StringContent(await answer.Task) };
+        }
     }
 
     private sealed class RefusingHandler(string answer, long? length) : HttpMessageHandler

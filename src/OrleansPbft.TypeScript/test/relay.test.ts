@@ -1,0 +1,34 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { HttpRelay } from 'orleanspbft';
+
+for (const [answering, cause] of [
+  [0, 'a slow call'],
+  [2, 'dead connections'],
+] as const) {
+  test(`an unanswered request is copied every 3 s, which outlasts ${cause}`, async (context) => {
+    context.mock.timers.enable({ apis: ['setInterval'] });
+    const sent: { request: RequestInit; answer: (response: Response) => void }[] = [];
+    context.mock.method(
+      globalThis,
+      'fetch',
+      (_: unknown, request: RequestInit) =>
+        new Promise((answer, reject) => {
+          sent.push({ request, answer });
+          request.signal?.addEventListener('abort', reject);
+        }),
+    );
+    const aborted = () => sent.map(({ request }) => request.signal?.aborted);
+
+    const call = new HttpRelay('http://relay.invalid').send('token', new AbortController().signal);
+    context.mock.timers.tick(3000);
+    context.mock.timers.tick(3000);
+    assert.deepEqual(aborted(), [false, true, false]);
+    sent[answering]?.answer(new Response('receipt'));
+
+    assert.equal(await call, 'receipt');
+    context.mock.timers.tick(3000);
+    assert.deepEqual(aborted(), [true, true, true]);
+    assert.ok(sent.every(({ request }) => request.body === 'token'));
+  });
+}
