@@ -2,6 +2,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 
 namespace Microsoft.Extensions.DependencyInjection;
@@ -54,6 +55,7 @@ public static class PbftClientServiceCollectionExtensions
 
         if (configure is not null)
             services.Configure(configure);
+        OrleansClientSockets.AddTo(services);
         services.AddOptions().AddSingleton(LoadTarget).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
         services.AddSingleton(static provider => CreateClient(provider, isInClientGrain: false));
         services.AddHealthChecks().AddCheck<ClientHealthCheck>("pbft-client", failureStatus: null, tags: ["ready"]);

@@ -3,6 +3,7 @@ using Orleans.GrainReferences;
 using Orleans.Serialization;
 using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Serializers;
+using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -16,7 +17,8 @@ public static class PbftSerializationExtensions
     /// grains, and those of their values that Orleans cannot serialize.
     /// </summary>
     /// <remarks>
-    /// Call this method for an Orleans client. The methods that set up a silo add the serializer themselves.
+    /// Call this method for an Orleans client. On Linux, that client then also gives up a dead connection after 3 s.
+    /// The methods that set up a silo add the serializer themselves.
     /// </remarks>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>
@@ -26,6 +28,7 @@ public static class PbftSerializationExtensions
         if (services.Any(static service => service.ServiceType == typeof(OrleansReferences)))
             return services;
         services.AddSingleton<OrleansReferences>();
+        OrleansClientSockets.AddTo(services);
 
         // Orleans takes the first provider, codec and converter that accept a type.
         services.Insert(
