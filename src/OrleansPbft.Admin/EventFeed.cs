@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Runtime.CompilerServices;
 using System.Text;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Admin;
@@ -86,7 +87,10 @@ internal static class EventFeed
                 e
             );
         }
-        catch (Exception e) when (e is IOException or HttpRequestException)
+        catch (Exception e)
+            when (e is IOException or HttpRequestException
+                || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested)
+            )
         {
             throw SiloHttp.Failure($"The connection to {endpoint.GetLeftPart(UriPartial.Authority)} was lost.", e);
         }
@@ -97,7 +101,8 @@ internal static class EventFeed
 /// Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.
 /// </summary>
 /// <param name="stream">The response body, which the caller disposes of.</param>
-internal sealed class EventStreamReader(Stream stream)
+/// <param name="time">Measures silence; null for the system's clock.</param>
+internal sealed class EventStreamReader(Stream stream, TimeProvider? time = null)
 {
     /// <summary>The size limit in bytes for one line, and for the data of one event.</summary>
     public const int MaxBytes = 1 << 20;
@@ -109,6 +114,9 @@ internal sealed class EventStreamReader(Stream stream)
     /// <summary>Reads the next event; null at the end of the stream.</summary>
     /// <exception cref="InvalidDataException">The event is longer than <see cref="MaxBytes"/>.</exception>
     /// <exception cref="IOException">The stream failed.</exception>
+    /// <exception cref="OperationCanceledException">
+    /// The token was cancelled, or the stream is silent, although a silo sends its throughput every second.
+    /// </exception>
     public async ValueTask<(string Name, byte[] Data)?> ReadAsync(CancellationToken cancellationToken)
     {
         var name = "message";
@@ -158,7 +166,9 @@ internal sealed class EventStreamReader(Stream stream)
             }
 
             MakeRoom();
-            var read = await stream.ReadAsync(_buffer.AsMemory(_end), cancellationToken);
+            using var silence = new CancellationTokenSource(TimeLimits.Silence, time ?? TimeProvider.System);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(silence.Token, cancellationToken);
+            var read = await stream.ReadAsync(_buffer.AsMemory(_end), either.Token);
             if (read == 0)
                 return null;
             _end += read;

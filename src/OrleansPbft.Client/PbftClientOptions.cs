@@ -118,6 +118,10 @@ public sealed record PbftClientOptions
             MaxRetransmitAfter >= RetransmitAfter && MaxRetransmitAfter <= TimeSpan.FromHours(1),
             $"MaxRetransmitAfter ({MaxRetransmitAfter}) must be at least RetransmitAfter ({RetransmitAfter}), and at most 1 h."
         );
+        Require(
+            Transport.MaxSilence >= TimeSpan.FromSeconds(2) && Transport.MaxSilence <= TimeSpan.FromHours(1),
+            $"Transport.MaxSilence ({Transport.MaxSilence}) must be 2 s to 1 h."
+        );
         Require(MaxWaitingCalls >= 1, $"MaxWaitingCalls ({MaxWaitingCalls}) must be 1 or more.");
         Require(Key is null || KeyFile is null, "Set either Key or KeyFile, and not both.");
         Require(Endpoint is null || Folder is null, "Set either Endpoint or Folder, and not both.");

@@ -85,6 +85,13 @@ internal static class TimeLimits
     /// </summary>
     public static readonly TimeSpan PollPatience = 3 * TrialSlice;
 
+    // Connections.
+
+    /// <summary>
+    /// A connection on which nothing has arrived for this long is dead. A silo sends something every second or two.
+    /// </summary>
+    public static readonly TimeSpan Silence = TimeSpan.FromSeconds(5);
+
     // Callers. Each waits longer than the one that it calls, so that the innermost error reaches the user.
 
     /// <summary>How long a client waits for a change before it asks again. A replica keeps the read twice as long.</summary>
@@ -111,6 +118,7 @@ internal static class TimeLimits
         );
         Invariant.RequireAbove(Endorsement, 2 * LongestJob, "the slowest trial ends before its batch is too old");
         Invariant.RequireAbove(Stall, LongestJob, "one hanging call does not make the silos unready");
+        Invariant.RequireAbove(Client, Silence + LongestJob, "a call outlasts a dead connection");
         Invariant.RequireAbove(Client, LongPoll, "a long poll ends before its call");
     }
 }

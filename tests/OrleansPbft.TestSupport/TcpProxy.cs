@@ -22,12 +22,23 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     private volatile TaskCompletionSource? _held;
     private Task _accepting = Task.CompletedTask;
     private long _delayTicks;
+    private volatile int _generation; // a connection of an earlier generation is forgotten
 
     /// <summary>How long each byte takes, in both directions.</summary>
     public TimeSpan Delay
     {
         get => new(Interlocked.Read(ref _delayTicks));
         set => Interlocked.Exchange(ref _delayTicks, value.Ticks);
+    }
+
+    /// <summary>How many connections were accepted so far.</summary>
+    public int Accepted
+    {
+        get
+        {
+            lock (_gate)
+                return _connections.Count;
+        }
     }
 
     /// <summary>Accepts connections on a port of loopback, by default a free one. Returns that port.</summary>
@@ -59,6 +70,9 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     /// <param name="forth">Whether to discard what goes to the server.</param>
     /// <param name="back">Whether to discard what comes from it.</param>
     public void Discard(bool forth = true, bool back = true) => (_isDiscardingForth, _isDiscardingBack) = (forth, back);
+
+    /// <summary>Discards all bytes of the open connections for good, as a restarted firewall does. New ones work.</summary>
+    public void Forget() => _generation++;
 
     /// <summary>Works normally again. Bytes that were held up arrive now.</summary>
     public void Heal()
@@ -148,13 +162,13 @@ internal sealed class TcpProxy(int target) : IAsyncDisposable
     {
         var underWay = Channel.CreateBounded<(byte[] Bytes, long Received)>(1024);
         var writing = WriteAsync(to.GetStream(), underWay.Reader);
-        var buffer = new byte[64 << 10];
+        var (buffer, generation) = (new byte[64 << 10], _generation);
         try
         {
             int read;
             while (!writing.IsCompleted && (read = await from.GetStream().ReadAsync(buffer, _stop.Token)) > 0)
             {
-                if (!(isForth ? _isDiscardingForth : _isDiscardingBack))
+                if (generation == _generation && !(isForth ? _isDiscardingForth : _isDiscardingBack))
                     await underWay.Writer.WriteAsync((buffer[..read], Stopwatch.GetTimestamp()), _stop.Token);
             }
         }

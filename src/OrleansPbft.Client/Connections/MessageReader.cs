@@ -8,9 +8,15 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <param name="maxMessageBytes">The size limit. A longer message is refused before it is read to its end.</param>
 /// <param name="onGrown">An optional callback that gets the new size in bytes when the buffer has grown.</param>
-internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = null) : IDisposable
+/// <param name="onReceived">An optional callback for each part of a message that has arrived.</param>
+internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = null, Action? onReceived = null)
+    : IDisposable
 {
     private const int MinBufferBytes = 16 << 10;
+
+    // A WebSocket returns only when the buffer is full or the frame has ended. Parts of the size of a TLS record show
+    // the progress of a large message on a slow link.
+    private const int MaxPartBytes = 16 << 10;
 
     private byte[] _buffer = ArrayPool<byte>.Shared.Rent(Math.Min(MinBufferBytes, maxMessageBytes + 1));
     private int _length;
@@ -37,7 +43,9 @@ internal sealed class MessageReader(int maxMessageBytes, Action<int>? onGrown = 
         {
             if (_length == _buffer.Length)
                 Grow();
-            var received = await socket.ReceiveAsync(_buffer.AsMemory(_length), cancellationToken);
+            var part = _buffer.AsMemory(_length, Math.Min(MaxPartBytes, _buffer.Length - _length));
+            var received = await socket.ReceiveAsync(part, cancellationToken);
+            onReceived?.Invoke();
             if (received.MessageType == WebSocketMessageType.Close)
                 return MessageReadResult.Closed;
             if (received.MessageType != WebSocketMessageType.Binary)

@@ -15,10 +15,15 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <remarks>
 /// The transport connects when there is something to send. After a failure, it reconnects with exponential backoff as
-/// long as any client is waiting for a reply.
+/// long as any client is waiting for a reply. A connection is dead if nothing arrives for
+/// <see cref="WebSocketTransportOptions.MaxSilence"/>. The silo sends keep-alives unasked, because a ping would wait
+/// behind large requests, and while the silo throttles this client.
 /// </remarks>
 internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposable
 {
+    // Silence is counted in ticks of a timer, so that a pause of this process counts as one tick.
+    private const int MaxSilentTicks = 10;
+
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromSeconds(1);
 
     // Replies are verified directly on the thread that waits for the sockets (see SocketPoller), for up to half of that
@@ -40,6 +45,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private readonly CancellationTokenSource _stop = new();
     private readonly ConcurrentDictionary<ClientId, IEnvelopeReceiver[]> _receivers = new();
     private readonly Lock _gate = new();
+
+    private int _silentTicks;
 
     private Task _run = Task.CompletedTask; // guarded by _gate, as are all fields below
     private int _siloIndex; // the silo that is connected or tried next; used only by RunAsync
@@ -108,6 +115,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     public string? Problem => _problem;
 
+    /// <summary>True if nothing has arrived since the last tick of the connection's timer.</summary>
+    internal bool IsSilent => Volatile.Read(ref _silentTicks) > 0;
+
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         var pump = Connect();
@@ -169,27 +179,19 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private async Task RunAsync()
     {
         var wait = _options.ReconnectAfter;
-        var connectTimeout = _options.NextSiloAfter;
         var untried = _silos.Length - 1;
         while (true)
         {
             using (var socket = new ClientWebSocket())
             {
                 var began = _time.GetTimestamp();
-                var (isOpen, polled) = await TryConnectAsync(socket, connectTimeout);
+                var (isOpen, polled) = await TryConnectAsync(socket);
                 if (isOpen && await ServeAsync(socket, polled))
                     wait = _options.ReconnectAfter;
                 if (Follower is not null && _state != TransportState.Closed && IsOutdated(socket))
                     await Follower.FollowAsync(_member ?? EpochSources.OfSilo(new(Name)), _stop.Token);
-
-                // A short-lived connection may have been healthy but slow, with its ping queued behind a large request.
-                // So the keep-alive time-out doubles after such a connection, and is reset after a long-lived
-                // connection.
-                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter + connectTimeout)
-                    (connectTimeout, untried) = (_options.NextSiloAfter, _silos.Length - 1);
-                else if (isOpen)
-                    connectTimeout =
-                        2 * connectTimeout < _options.MaxSilence ? 2 * connectTimeout : _options.MaxSilence;
+                if (isOpen && _time.GetElapsedTime(began) > _options.MaxReconnectAfter)
+                    untried = _silos.Length - 1;
             }
 
             _siloIndex = (_siloIndex + 1) % _silos.Length;
@@ -247,15 +249,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
     }
 
-    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(
-        ClientWebSocket socket,
-        TimeSpan connectTimeout
-    )
+    private async Task<(bool IsOpen, PolledStream? Polled)> TryConnectAsync(ClientWebSocket socket)
     {
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
-        socket.Options.KeepAliveInterval = _silos.Length > 1 ? connectTimeout / 3 : _options.MaxSilence;
-        socket.Options.KeepAliveTimeout = _silos.Length > 1 ? connectTimeout * 2 / 3 : _options.MaxSilence;
         using var timeout = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
         try
@@ -357,7 +354,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         using var lost = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
         var sending = SendAllAsync(pump, socket, lost);
         NotifyAll(receiver => receiver.OnConnected(_reached));
-        var received = await ReceiveAllAsync(socket, lost.Token);
+        var received = await ReceiveAllAsync(socket, lost);
         lock (_gate)
         {
             _pump = null;
@@ -380,7 +377,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     {
         try
         {
-            await pump.RunAsync(socket, _options.MaxSilence, _time, onSendTimeout: lost.Cancel, lost.Token);
+            // A send may take any time, because the link may be slow, or the silo may apply backpressure.
+            await pump.RunAsync(socket, Timeout.InfiniteTimeSpan, _time, onSendTimeout: lost.Cancel, lost.Token);
         }
         catch (Exception e) when (e is WebSocketException or OperationCanceledException)
         {
@@ -388,13 +386,19 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
     }
 
-    private async Task<bool> ReceiveAllAsync(ClientWebSocket socket, CancellationToken lost)
+    private async Task<bool> ReceiveAllAsync(ClientWebSocket socket, CancellationTokenSource lost)
     {
         var received = false;
-        using var reader = new MessageReader(LinkFrame.BytesOf(_limits.MaxEnvelopeBytes) + (1 << 20));
+        using var reader = new MessageReader(
+            LinkFrame.BytesOf(_limits.MaxEnvelopeBytes) + (1 << 20),
+            onReceived: ResetSilence
+        );
+        ResetSilence();
+        var tick = _options.MaxSilence / MaxSilentTicks;
+        await using var timer = _time.CreateTimer(_ => OnTick(lost), state: null, tick, tick);
         try
         {
-            while (await reader.ReadAsync(socket, lost) == MessageReadResult.Message)
+            while (await reader.ReadAsync(socket, lost.Token) == MessageReadResult.Message)
             {
                 received = true;
                 Dispatch(reader.Message);
@@ -408,11 +412,24 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         return received;
     }
 
+    private void ResetSilence() => Volatile.Write(ref _silentTicks, 0);
+
+    private void OnTick(CancellationTokenSource lost)
+    {
+        if (Interlocked.Increment(ref _silentTicks) <= MaxSilentTicks)
+            return;
+        lock (_gate)
+            _isWanted = true; // long polls do not count as waiting, but need a new connection too
+        lost.Cancel();
+    }
+
     private void Dispatch(ReadOnlyMemory<byte> message)
     {
         var frames = new WireReader(message);
         while (frames.Remaining > 0)
         {
+            if (LinkNotice.TryReadKeepAlive(ref frames))
+                continue;
             if (LinkNotice.TryReadNotListed(ref frames, out var client))
             {
                 foreach (var receiver in _receivers.GetValueOrDefault(client, []))

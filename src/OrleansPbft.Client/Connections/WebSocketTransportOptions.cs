@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft;
 
 /// <summary>The time-outs and limits of a client's sockets: <see cref="PbftClientOptions.Transport"/>.</summary>
@@ -9,15 +11,6 @@ public sealed record WebSocketTransportOptions
     /// </summary>
     /// <value>Empty by default. Ignored for a federation, where the client connects to all replicas at once.</value>
     internal IReadOnlyList<Uri> OtherSilos { get; init; } = [];
-
-    /// <summary>
-    /// How long a silo may stay silent, without even answering a ping, before the client fails over to the next silo.
-    /// Applies only if <see cref="PbftClientOptions.Endpoint"/> has several addresses.
-    /// </summary>
-    /// <value>
-    /// 600 ms by default. The time doubles after each short-lived connection, up to <see cref="MaxSilence"/>.
-    /// </value>
-    public TimeSpan NextSiloAfter { get; set; } = TimeSpan.FromMilliseconds(600);
 
     /// <summary>How long one attempt to connect may take.</summary>
     /// <value>5 s by default.</value>
@@ -34,10 +27,13 @@ public sealed record WebSocketTransportOptions
     public TimeSpan MaxReconnectAfter { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long the silo may leave a message unread, or a ping unanswered, before the connection counts as lost.
+    /// How long nothing may arrive before the client gives up a connection, and opens another. A silo sends something
+    /// every second, also while it is busy.
     /// </summary>
-    /// <value>15 s by default.</value>
-    public TimeSpan MaxSilence { get; set; } = TimeSpan.FromSeconds(15);
+    /// <value>
+    /// 5 s by default. The value must be 2 s to 1 h, and should be far below <see cref="PbftClientOptions.RequestTimeout"/>.
+    /// </value>
+    public TimeSpan MaxSilence { get; set; } = TimeLimits.Silence;
 
     /// <summary>
     /// The size limit of the send queue, in bytes. Further requests are dropped, and retransmitted later.

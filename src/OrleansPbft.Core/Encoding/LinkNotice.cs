@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An unsigned notice on a client link. It says either that a client is not on the access list, or that the next
-/// message belongs to a distributed trace (docs/reference/wire-format.md).
+/// An unsigned notice on a client link. It says that a client is not on the access list, that the next message belongs
+/// to a distributed trace, or that the connection is alive (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// A <see cref="LinkFrame"/> normally holds a replica's index and an envelope. In a frame with the reserved index
@@ -16,10 +16,26 @@ internal static class LinkNotice
     /// <summary>The replica index that marks a frame as a notice. No real replica has this index.</summary>
     public const byte Replica = byte.MaxValue;
 
+    /// <summary>The first and only byte of <see cref="KeepAlive"/>.</summary>
+    public const byte KeepAliveKind = 3;
+
     private const int NotListedBytes = 1 + ClientId.Bytes;
     private const int TraceBytes = 1 + TraceContext.TraceParentLength;
     private const byte NotListed = 1;
     private const byte Trace = 2;
+
+    /// <summary>The notice that a sender with nothing else to send is still there.</summary>
+    public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[] { KeepAliveKind };
+
+    /// <summary>Reads the next frame if it is a keep-alive. Otherwise returns false and reads nothing.</summary>
+    public static bool TryReadKeepAlive(ref WireReader reader)
+    {
+        var ahead = reader;
+        if (!TryReadHeader(ref ahead, KeepAliveKind, KeepAlive.Length))
+            return false;
+        reader = ahead;
+        return true;
+    }
 
     /// <summary>Makes the notice that a client is not on the cluster's access list.</summary>
     public static byte[] OfNotListed(ClientId client)
@@ -38,15 +54,7 @@ internal static class LinkNotice
     {
         client = default;
         var ahead = reader;
-        if (
-            !ahead.TryReadLength(out var length)
-            || length != NotListedBytes
-            || !ahead.TryReadByte(out var replica)
-            || replica != Replica
-            || !ahead.TryReadByte(out var kind)
-            || kind != NotListed
-            || !ahead.TryReadIdentifier(out var id)
-        )
+        if (!TryReadHeader(ref ahead, NotListed, NotListedBytes) || !ahead.TryReadIdentifier(out var id))
             return false;
         client = new(id);
         reader = ahead;
@@ -65,12 +73,7 @@ internal static class LinkNotice
         trace = default;
         var ahead = reader;
         if (
-            !ahead.TryReadLength(out var length)
-            || length != TraceBytes
-            || !ahead.TryReadByte(out var replica)
-            || replica != Replica
-            || !ahead.TryReadByte(out var kind)
-            || kind != Trace
+            !TryReadHeader(ref ahead, Trace, TraceBytes)
             || !ahead.TryReadBytes(TraceContext.TraceParentLength, out var text)
         )
             return false;
@@ -78,4 +81,12 @@ internal static class LinkNotice
         reader = ahead;
         return true;
     }
+
+    private static bool TryReadHeader(ref WireReader reader, byte kind, int bytes) =>
+        reader.TryReadLength(out var length)
+        && length == bytes
+        && reader.TryReadByte(out var replica)
+        && replica == Replica
+        && reader.TryReadByte(out var found)
+        && found == kind;
 }

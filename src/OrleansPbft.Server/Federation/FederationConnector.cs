@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using System.Threading.Channels;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
@@ -30,17 +29,7 @@ internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
         _options = new() { RequestTimeout = options.Value.ClientTimeout, Observer = monitor };
         _connection = new(() =>
         {
-            var silence = TimeSpans.Max(
-                new WebSocketTransportOptions().MaxSilence,
-                epochs.Cluster.Options.RequestTimeout
-            );
-            var connection = FederationTransport.Connect(
-                folder.File,
-                _key,
-                new() { MaxSilence = silence },
-                epochs.Cluster.Signatures,
-                time
-            );
+            var connection = FederationTransport.Connect(folder.File, _key, new(), epochs.Cluster.Signatures, time);
             epochs.Subscribe(connection);
             return connection;
         });

@@ -18,7 +18,7 @@ internal static class LinkScenarios
 {
     private const int LargeBytes = 64 << 10;
 
-    private static readonly ClientPortOptions Options = new();
+    private static readonly ClientPortOptions Options = new() { KeepAliveInterval = Timeout.InfiniteTimeSpan };
     private static readonly SignedReplicas Replicas = new();
     private static readonly ServiceProvider Services = new ServiceCollection().AddMetrics().BuildServiceProvider();
     private static readonly ClientPortMetrics Metrics = new(Services.GetRequiredService<IMeterFactory>());

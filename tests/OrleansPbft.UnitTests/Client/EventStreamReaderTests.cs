@@ -1,5 +1,6 @@
 using System.Text;
 using OrleansPbft.Admin;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
@@ -23,6 +24,18 @@ public sealed class EventStreamReaderTests
 
         // An event that was cut off is not reported.
         Assert.Equal([("status", "{\"n\":4}"), ("protocol", "one\ntwo"), ("message", "bare")], events);
+    }
+
+    [Fact]
+    public async Task A_silent_stream_is_given_up_after_5_s()
+    {
+        var time = new ManualTime();
+        var reader = new EventStreamReader(new System.IO.Pipelines.Pipe().Reader.AsStream(), time);
+
+        var reading = reader.ReadAsync(TestContext.Current.CancellationToken).AsTask();
+        time.Advance(TimeSpan.FromSeconds(5));
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => reading.InTime());
     }
 
     [Fact]

@@ -12,7 +12,7 @@ const documents = new Set(['status', 'live', 'protocol', 'trace']);
  * How long the stream may be silent before the connection counts as lost. A working silo sends its throughput every
  * second.
  */
-const silenceMs = 20_000;
+const silenceMs = 5000;
 
 /** Follows a silo until the page is closed, or until the user declines to give the token.
   *  on.state gets 'live', 'polling' (the silo answers, but has no stream to spare), 'off' (the silo records nothing), 'lost',

@@ -75,14 +75,8 @@ internal sealed class ClientPort(
                 return;
         }
 
-        using var socket = await context.WebSockets.AcceptWebSocketAsync(
-            new WebSocketAcceptContext
-            {
-                SubProtocol = LinkFrame.Subprotocol,
-                KeepAliveInterval = _options.MaxSilence,
-                KeepAliveTimeout = _options.MaxSilence,
-            }
-        );
+        // The port sends no WebSocket pings. A client reads nothing while its pong waits behind a large request.
+        using var socket = await context.WebSockets.AcceptWebSocketAsync(LinkFrame.Subprotocol);
         var isAllowed = caller.Client is { } client && gateway.Verifier.Allows(client);
         await using var polled =
             isAllowed && gateway.Poller is { } poller

@@ -126,6 +126,12 @@ internal sealed class ClientPortConnection(
                 LookEvery(),
                 LookEvery()
             );
+            await using var keepAlive = time.CreateTimer(
+                static connection => ((ClientPortConnection)connection!).SendKeepAlive(),
+                this,
+                options.KeepAliveInterval,
+                options.KeepAliveInterval
+            );
             metrics.OnOpened(); // only now, when the timer enforces the connection's time-outs
             await ReceiveToTheEndAsync(reader);
         }
@@ -355,6 +361,13 @@ internal sealed class ClientPortConnection(
         }
 
         return RejectReason.None;
+    }
+
+    /// <summary>Shows the client that the connection works, also while the reading loop or the replica is busy.</summary>
+    private void SendKeepAlive()
+    {
+        if (_pump.HeldBytes == 0)
+            _pump.AddDroppingOldest(new(LinkNotice.Replica), LinkNotice.KeepAlive);
     }
 
     private void SayNotListed(ClientId client)

@@ -39,8 +39,11 @@ internal sealed class ClientPortOptions
     /// <summary>How long a message may take from its first part to its last.</summary>
     public TimeSpan MessageTimeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a client may leave replies unread, or a ping unanswered, before it is disconnected.</summary>
+    /// <summary>How long a client may leave replies unread before it is disconnected.</summary>
     public TimeSpan MaxSilence { get; set; } = TimeSpan.FromSeconds(15);
+
+    /// <summary>How often a connection with nothing to send gets a keep-alive.</summary>
+    public TimeSpan KeepAliveInterval { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>How long to wait for the client's answer to a close message.</summary>
     public TimeSpan CloseTimeout { get; set; } = TimeSpan.FromSeconds(2);

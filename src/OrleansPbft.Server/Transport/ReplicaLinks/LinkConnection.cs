@@ -35,7 +35,6 @@ internal sealed class LinkConnection
     private const int MinIgnoredBytes = 1 << 10;
 
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(2);
-    private static readonly byte[] KeepAlive = [ReplicaProtocol.KeepAlive];
 
     private readonly ReplicaLink _link;
     private readonly Stream _tcp;
@@ -268,6 +267,6 @@ internal sealed class LinkConnection
         else if (_isWriting && sinceWrite * _tick > _maxSilence)
             _link.Close(this, LinkEnd.NotReading, $"the peer left a write unread for {_maxSilence.TotalSeconds:0.#} s");
         else if (!_isWriting && sinceWrite >= TicksBeforeKeepAlive && _pump is { Bytes: 0 } idle)
-            idle.AddDroppingOldest(new(LinkNotice.Replica), KeepAlive);
+            idle.AddDroppingOldest(new(LinkNotice.Replica), LinkNotice.KeepAlive);
     }
 }

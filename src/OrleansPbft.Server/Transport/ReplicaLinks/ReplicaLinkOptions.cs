@@ -32,7 +32,7 @@ internal sealed class ReplicaLinkOptions
     public TimeSpan MaxReconnectAfter { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a peer may send nothing, or leave a write unread, before its link is closed.</summary>
-    public TimeSpan MaxSilence { get; set; } = TimeSpan.FromSeconds(5);
+    public TimeSpan MaxSilence { get; set; } = TimeLimits.Silence;
 
     /// <summary>How many invalid envelopes a peer may send before its link is closed for misconduct.</summary>
     public int MaxRejects { get; set; } = 64;

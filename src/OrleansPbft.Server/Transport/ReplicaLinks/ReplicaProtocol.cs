@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -26,7 +27,7 @@ internal static class ReplicaProtocol
     public const string RefusedHeader = "Pbft-Refused";
 
     // The kinds of notices. Their numbers continue after the kinds that LinkNotice defines.
-    public const byte KeepAlive = 3;
+    public const byte KeepAlive = LinkNotice.KeepAliveKind;
     public const byte Epoch = 4;
     public const byte Close = 5;
 

@@ -33,9 +33,7 @@ public sealed class ClientPortTests
     public async Task Many_clients_share_one_connection()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterTarget
-            .Silo(port.Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await port.Target.ConnectAsync(TestContext.Current.CancellationToken);
         var keys = Enumerable.Range(0, 16).Select(static _ => KeyPair.Create()).ToArray();
         var clients = keys.Select(key => connection.CreateClient(key, new() { SharesRequests = false })).ToArray();
 
@@ -61,9 +59,7 @@ public sealed class ClientPortTests
     public async Task Two_clients_with_one_key_do_not_disturb_each_other()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterTarget
-            .Silo(port.Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await port.Target.ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var one = connection.CreateClient(key, new() { SharesRequests = false });
         await using var other = connection.CreateClient(key, new() { SharesRequests = false });
@@ -88,7 +84,7 @@ public sealed class ClientPortTests
     {
         await using var port = await PortUnderTest.StartAsync();
         using var others = new SignedReplicas(firstSecret: 11);
-        await using var connection = ClusterTarget.Silo(port.Endpoint).Connect(others.Cluster);
+        await using var connection = port.Target.Connect(others.Cluster);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key);
 
@@ -111,9 +107,7 @@ public sealed class ClientPortTests
         using var listed = KeyPair.Create();
         using var stranger = KeyPair.Create();
         await using var port = await PortUnderTest.StartAsync(access: ClientAccess.Listed([listed.PublicKey.ClientId]));
-        await using var connection = await ClusterTarget
-            .Silo(port.Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await port.Target.ConnectAsync(TestContext.Current.CancellationToken);
         await using var known = connection.CreateClient(listed, PortUnderTest.Patient);
         await using var unknown = connection.CreateClient(stranger);
 
@@ -141,9 +135,7 @@ public sealed class ClientPortTests
     public async Task The_port_verifies_a_read_for_all_replicas_only_for_the_first_replica()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterTarget
-            .Silo(port.Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await port.Target.ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key, PortUnderTest.Patient);
 
@@ -159,9 +151,7 @@ public sealed class ClientPortTests
     public async Task A_client_reconnects_and_sends_its_request_again()
     {
         await using var port = await PortUnderTest.StartAsync();
-        await using var connection = await ClusterTarget
-            .Silo(port.Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await port.Target.ConnectAsync(TestContext.Current.CancellationToken);
         using var key = KeyPair.Create();
         await using var client = connection.CreateClient(key, PortUnderTest.Patient);
         await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
@@ -190,7 +180,7 @@ public sealed class ClientPortTests
     {
         await using var port = await PortUnderTest.StartAsync();
         var time = new ManualTime();
-        await using var connection = ClusterTarget.Silo(port.Endpoint).Connect(port.Replicas.Cluster, time: time);
+        await using var connection = port.Target.Connect(port.Replicas.Cluster, time: time);
         using KeyPair key = KeyPair.Create(),
             otherKey = KeyPair.Create();
         var thrower = new Thrower();

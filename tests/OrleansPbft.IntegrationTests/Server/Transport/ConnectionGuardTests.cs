@@ -149,11 +149,15 @@ public sealed class ConnectionGuardTests : IDisposable
 
         async Task HearAsync(WebSocket client, int keyOf)
         {
-            port.Node.Send(_cluster.Keys[keyOf].PublicKey.ClientId, from: 0, new byte[1]);
-            Assert.Equal(
-                WebSocketMessageType.Binary,
-                (await client.ReceiveAsync(new byte[100], TestContext.Current.CancellationToken).InTime()).MessageType
-            );
+            port.Node.Send(_cluster.Keys[keyOf].PublicKey.ClientId, from: 0, new byte[] { 42 });
+            var bytes = new byte[100];
+            while (!bytes.Contains((byte)42)) // skips keep-alives
+            {
+                Assert.Equal(
+                    WebSocketMessageType.Binary,
+                    (await client.ReceiveAsync(bytes, TestContext.Current.CancellationToken).InTime()).MessageType
+                );
+            }
         }
     }
 

@@ -40,6 +40,36 @@ public sealed class FederationClientTests : IAsyncDisposable
         }
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_call_outlasts_a_firewall_that_forgets_all_connections()
+    {
+        var firewalls = new List<TcpProxy>();
+        try
+        {
+            for (var i = 0; i < 4; i++)
+            {
+                _ports.Add(await FederatedPort.StartAsync(_cluster, i, port: 0));
+                firewalls.Add(new(_ports[i].Port));
+                firewalls[i].Listen(_cluster.Addresses[i].Port);
+            }
+
+            await using var connection = Connect();
+            await using var client = connection.CreateClient(_keys);
+            await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+
+            firewalls.ForEach(static firewall => firewall.Forget());
+
+            var outcome = await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+            Assert.Equal("done"u8, outcome.Result.Data.Span);
+        }
+        finally
+        {
+            foreach (var firewall in firewalls)
+                await firewall.DisposeAsync();
+        }
+    }
+
     /// <summary>
     /// It does not matter if f silos are down or have a wrong key. With fewer than f + 1 good silos, the client says
     /// which are missing, and why.

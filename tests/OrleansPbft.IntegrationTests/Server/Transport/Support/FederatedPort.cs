@@ -23,6 +23,9 @@ internal sealed class FederatedPort : IAsyncDisposable
 
     public FakeNode Node { get; }
 
+    /// <summary>The TCP port on which the silo listens.</summary>
+    public int Port => new Uri(_app.Urls.Single()).Port;
+
     public CountedMeasurements Counted { get; }
 
     public static async Task<FederatedPort> StartAsync(
@@ -31,7 +34,8 @@ internal sealed class FederatedPort : IAsyncDisposable
         ClientAccess? access = null,
         KeyPair? keys = null,
         TimeProvider? time = null,
-        int maxConnections = 2048
+        int maxConnections = 2048,
+        int? port = null
     )
     {
         var self = cluster.IdentityOf(replica, keys);
@@ -39,7 +43,7 @@ internal sealed class FederatedPort : IAsyncDisposable
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, self.Addresses[replica].Port, listen =>
+            kestrel.Listen(IPAddress.Loopback, port ?? self.Addresses[replica].Port, listen =>
                 listen.UsePbftTls(() => self.Certificate, maxConnections)
             )
         );

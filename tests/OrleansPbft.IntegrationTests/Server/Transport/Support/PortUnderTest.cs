@@ -36,6 +36,16 @@ internal sealed class PortUnderTest : IAsyncDisposable
 
     public Uri Endpoint { get; }
 
+    /// <summary>For a client that keeps its connection, although this port sends no keep-alives while its clock stands.</summary>
+    public ClusterTarget Target =>
+        new(
+            new()
+            {
+                Endpoint = Endpoint.AbsoluteUri,
+                Transport = new() { MaxSilence = TimeSpan.FromHours(1) },
+            }
+        );
+
     public SignedReplicas Replicas { get; }
 
     public FakeNode Node { get; }
@@ -151,9 +161,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterTarget
-            .Silo(Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await Target.ConnectAsync(TestContext.Current.CancellationToken);
         await using var client = connection.CreateClient(key, Patient);
         var outcome = await client.SubmitAsync("op"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("done"u8, outcome.Result.Data.Span);
@@ -172,9 +180,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
     public async Task AssertServesReadsAsync()
     {
         using var key = KeyPair.Create();
-        await using var connection = await ClusterTarget
-            .Silo(Endpoint)
-            .ConnectAsync(TestContext.Current.CancellationToken);
+        await using var connection = await Target.ConnectAsync(TestContext.Current.CancellationToken);
         await using var client = connection.CreateClient(key, Patient);
         var read = await client.QueryAsync("get"u8.ToArray(), TestContext.Current.CancellationToken).InTime();
         Assert.Equal("read"u8, read.Result.Data.Span);
