@@ -87,11 +87,12 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
         timeout.CancelAfter(http.Timeout); // the client's own ends with the headers
         await response.Content.LoadIntoBufferAsync(MaxResponseBytes, timeout.Token);
         var body = await response.Content.ReadAsStringAsync(cancellationToken);
-        return response.IsSuccessStatusCode
-            ? body
-            : throw new PbftConnectionException(
-                $"{address} answered with {(int)response.StatusCode}. {Quote(FindMember(body, "detail") ?? "")}",
-                mayHaveExecuted: true
-            );
+        if (response.IsSuccessStatusCode)
+            return body;
+        var status = (int)response.StatusCode;
+        var problem = $"{address} answered with {status}. {Quote(FindMember(body, "detail") ?? "")}";
+        throw status is >= 400 and < 500
+            ? new PbftRefusedException(status, "refused", problem)
+            : new PbftConnectionException(problem, mayHaveExecuted: true);
     }
 }
