@@ -273,6 +273,26 @@ public sealed class HangingCallTests : IDisposable
         Assert.Null(await RunAsync(ReadOf(MayHang("b", hangs: false))));
     }
 
+    [Fact]
+    public async Task A_second_slow_read_yields_to_a_batch_while_the_first_still_runs()
+    {
+        var other = ExecutedGrains.CallOf<HangingGrain>(nameof(IHangingGrain.HangAndCall), "0");
+        foreach (var call in (GrainCall[])[MayHang("a"), other])
+        {
+            var read = ReadOf(call);
+            var slow = await HangAsync(read);
+            read.DelaysBatch = true;
+
+            _time.Advance(TimeLimits.BatchBehindRead + Tick);
+
+            Assert.NotNull(await slow.Ended.InTime());
+        }
+
+        Assert.Null(await RunAsync(TrialOf(MayHang("b", hangs: false))));
+        Restart();
+        Assert.Equal(2, _log.Collector.Count); // each read has its own crash mark
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -10,7 +10,8 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// <para>The file is never flushed, because the operating system keeps the writes of a process that ends. It is not
 /// mapped into memory, because an error of the disk would then end the process.</para>
-/// <para>Each replica has a region for its job, and a <see cref="SecondRegionOf"/>. A region begins with an <see cref="IncidentKind"/>, or with zero if it is empty.</para>
+/// <para>Each replica has a region for its job, and one for each abandoned read that still runs. A region begins with
+/// an <see cref="IncidentKind"/>, or with zero if it is empty.</para>
 /// </remarks>
 internal sealed class CrashMarker(string path) : IDisposable
 {
@@ -19,8 +20,9 @@ internal sealed class CrashMarker(string path) : IDisposable
     private readonly SafeFileHandle _file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite);
     private readonly BinaryWriter _writer = new(new MemoryStream());
 
-    /// <summary>The region for an abandoned read that still runs beside the replica's job.</summary>
-    public static int SecondRegionOf(ReplicaId replica) => ClusterSize.MaxReplicas + replica.Index;
+    /// <param name="place">Below <see cref="ServiceThread.MaxAbandonedReads"/>.</param>
+    public static int RegionOfAbandonedRead(ReplicaId replica, int place) =>
+        ((1 + place) * ClusterSize.MaxReplicas) + replica.Index;
 
     /// <summary>Returns an incident for each mark in the file.</summary>
     /// <exception cref="IOException">The file is damaged, or cannot be read.</exception>
@@ -28,7 +30,7 @@ internal sealed class CrashMarker(string path) : IDisposable
     public IEnumerable<Incident> Read(DateTimeOffset now)
     {
         var region = new byte[RegionBytes];
-        for (var index = 0; index < 2 * ClusterSize.MaxReplicas; index++)
+        for (var index = 0; index < (1 + ServiceThread.MaxAbandonedReads) * ClusterSize.MaxReplicas; index++)
         {
             var length = RandomAccess.Read(_file, region, index * RegionBytes);
             using var reader = new BinaryReader(new MemoryStream(region, 0, length));

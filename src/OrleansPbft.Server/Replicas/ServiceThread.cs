@@ -10,11 +10,14 @@ namespace OrleansPbft.Server;
 /// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
 /// every platform. The watchdog abandons a job that takes too long. If the disk was to blame, the job then ends at its
 /// next row. Only a call that goes on even so hangs. .NET cannot stop its thread, so the next job gets a new thread,
-/// and the <see cref="CallQuarantine"/> keeps such threads from piling up. One abandoned read at a time is left
-/// behind at once, because a batch waits for it, and trusted code may run for seconds before it reads a row.
+/// and the <see cref="CallQuarantine"/> keeps such threads from piling up. An abandoned read is left behind at
+/// once if a batch waits for it, because trusted code may run for seconds before it reads a row.
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceThread
 {
+    /// <summary>More cannot run at once, because each has first had the thread for <see cref="TimeLimits.BatchBehindRead"/>.</summary>
+    public static readonly int MaxAbandonedReads = (int)(TimeLimits.LongestJob / TimeLimits.BatchBehindRead);
+
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);
 
     private readonly ReplicaId _replica = replica;
@@ -22,7 +25,9 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
     private readonly object _gate = new(); // guards the next two fields
     private WatchedJob? _next;
     private bool _hasThread;
-    private WatchedJob? _abandonedRead; // whose thread was left behind, until it returns or hangs
+
+    // The reads whose threads were left behind, until they return or hang.
+    private readonly WatchedJob?[] _abandonedReads = new WatchedJob?[MaxAbandonedReads];
 
     /// <summary>
     /// Tells whether a debugger is attached. A call may then wait at a breakpoint, or be ended by the stop button.
@@ -68,6 +73,17 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         }
     }
 
+    private bool HasAbandonedRead(string method)
+    {
+        foreach (var read in _abandonedReads)
+        {
+            if (read?.Method == method)
+                return true;
+        }
+
+        return false;
+    }
+
     private void LeaveThreadBehind()
     {
         lock (_gate)
@@ -91,6 +107,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private Incident? _hang;
         private bool _hasEnded; // as the replica knows it
         private bool _isWatched = true; // until the job returns or hangs
+        private int _place = -1; // among the abandoned reads
         private long _tickedAt;
 
         // These are sums of ticks.
@@ -98,7 +115,9 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
         private TimeSpan _callTime;
         private TimeSpan _batchDelay;
 
-        private int SecondRegion => CrashMarker.SecondRegionOf(owner._replica);
+        public string? Method => _call?.Method;
+
+        private int AbandonedRegion => CrashMarker.RegionOfAbandonedRead(owner._replica, _place);
 
         public bool IsOverdue =>
             (monitor.IsOverdue || time.GetElapsedTime(_beganAt) >= TimeLimits.TrialSlice) && !owner.IsDebugged();
@@ -150,7 +169,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             {
                 if (owner._quarantine.FindRefusal(call, isRead: job is ReadJob) is { } refusal)
                     job.Abandon(refusal);
-                else if (job is ReadJob && owner._abandonedRead?._call?.Method == call.Method)
+                else if (job is ReadJob && owner.HasAbandonedRead(call.Method))
                     job.Abandon("An abandoned read of this method is still running.");
                 if (job.Problem is not null)
                     throw new CallAbandonedException();
@@ -174,7 +193,6 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             {
                 if (!_isWatched || owner.IsDebugged() || time.GetElapsedTime(_tickedAt) < TimeLimits.WatchdogTick / 2)
                     return;
-                var isAbandonedRead = job is ReadJob { Problem: not null, DelaysBatch: true };
                 CountTick();
                 _tickedAt = time.GetTimestamp();
                 if (_callTime > TimeLimits.Call + TimeLimits.HangGrace)
@@ -182,7 +200,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                     StopWatching();
                     _hang = _call is { } call ? owner._quarantine.OnHung(call) : null;
                 }
-                else if (!isAbandonedRead || Interlocked.CompareExchange(ref owner._abandonedRead, this, null) != null)
+                else if (_hasEnded || job is not ReadJob { Problem: not null, DelaysBatch: true } || !TryTakePlace())
                 {
                     return;
                 }
@@ -192,7 +210,7 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
                 Invariant.Require(job.Problem is not null, "a thread that is left behind reads no row");
                 _hasEnded = true;
                 if (_isWatched)
-                    owner._quarantine.Mark(SecondRegion, job, _call is { } left ? (_position, left) : null);
+                    owner._quarantine.Mark(AbandonedRegion, job, _call is { } left ? (_position, left) : null);
                 owner._quarantine.Unmark(owner._replica.Index);
             }
             finally
@@ -204,13 +222,23 @@ internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine
             onEnded();
         }
 
+        /// <remarks>Only the replica's current job takes a place, so two jobs never race for one.</remarks>
+        private bool TryTakePlace()
+        {
+            _place = Array.IndexOf(owner._abandonedReads, null);
+            if (_place >= 0)
+                Volatile.Write(ref owner._abandonedReads[_place], this);
+            return _place >= 0;
+        }
+
         private void StopWatching()
         {
             _isWatched = false;
-            if (owner._abandonedRead != this)
+            if (_place < 0)
                 return;
-            owner._quarantine.Unmark(SecondRegion);
-            Volatile.Write(ref owner._abandonedRead, null);
+            owner._quarantine.Unmark(AbandonedRegion);
+            Volatile.Write(ref owner._abandonedReads[_place], null);
+            _place = -1;
         }
 
         /// <summary>Abandons the job if its time is up. That waits for the row which the job is reading.</summary>
