@@ -49,6 +49,14 @@ internal interface IReplicaState
     /// </summary>
     bool IsViewOver { get; }
 
+    /// <summary>True while this replica suspects the view because the primary's term is over.</summary>
+    bool HasTermEnded { get; }
+
+    // LeaderUpdater
+
+    /// <summary>True if this replica's leader has sent a draft in this view, for a slot that is not executed yet.</summary>
+    bool HasUnexecutedDraft { get; }
+
     // Checkpointer
 
     /// <summary>The certificate of the last stable checkpoint.</summary>

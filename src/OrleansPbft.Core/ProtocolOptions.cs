@@ -186,7 +186,8 @@ public sealed record ProtocolOptions
     /// <summary>How long a primary leads a busy cluster before the next replica takes over.</summary>
     /// <remarks>
     /// A slow or censoring primary does harm for at most one term at a time. After a whole term without requests the
-    /// term begins again, so an idle cluster keeps its primary. Use at least 100 times the latency between replicas.
+    /// term begins again, so an idle cluster keeps its primary. A grain call that is running at the end of a term is
+    /// finished first. Use at least 100 times the latency between replicas.
     /// </remarks>
     /// <value>5 s by default; 100 ms to 1 day.</value>
     public TimeSpan PrimaryTerm { get; set; } = TimeSpan.FromSeconds(5);

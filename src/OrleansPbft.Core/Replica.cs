@@ -65,7 +65,7 @@ internal sealed class Replica : IReplicaState
             _nullRequests = new(_context),
             _leader = new(_context, state),
             _requests = new(_context),
-            _pacemaker = new(_context),
+            _pacemaker = new(_context, hasDrafts: state.Endorsed.Index is not null),
             _synchronizer = new(_context),
             _batchFetcher = new(_context),
             _agreement,
@@ -149,6 +149,10 @@ internal sealed class Replica : IReplicaState
     View IReplicaState.WantedView => _pacemaker.WantedView;
 
     bool IReplicaState.IsViewOver => _pacemaker.IsViewOver;
+
+    bool IReplicaState.HasTermEnded => _pacemaker.HasTermEnded;
+
+    bool IReplicaState.HasUnexecutedDraft => _leader.HasUnexecutedDraft;
 
     bool IReplicaState.IsDiverged => _checkpointer.IsDiverged;
 
@@ -445,7 +449,7 @@ internal sealed class Replica : IReplicaState
                 _synchronizer.OnExecuted();
                 break;
             case ReplicaEvent.ServiceJobEnded { Job: Trial trial, IsValid: var mayEndorse }:
-                _pacemaker.OnTrialEnded();
+                _pacemaker.OnTrialEnded(isFinished: trial.Problem is null);
                 if (mayEndorse)
                     _endorser.OnTried(trial);
                 break;
@@ -475,6 +479,9 @@ internal sealed class Replica : IReplicaState
 
             case ReplicaEvent.PrimaryEquivocated:
                 _pacemaker.OnEquivocation();
+                break;
+            case ReplicaEvent.Resigning:
+                _leader.OnResigning();
                 break;
             case ReplicaEvent.ViewEnded ended:
                 _viewChanger.StartViewChange(ended.Next);

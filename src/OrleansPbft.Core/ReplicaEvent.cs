@@ -25,6 +25,9 @@ internal abstract record ReplicaEvent
     /// <summary>The view is active now.</summary>
     public sealed record ViewEntered : ReplicaEvent;
 
+    /// <summary>This replica is the primary, and gives up its view once its last draft is executed.</summary>
+    public sealed record Resigning : ReplicaEvent;
+
     /// <summary>This replica begins to try the calls of the primary's draft for the next sequence number.</summary>
     public sealed record TrialStarted : ReplicaEvent;
 

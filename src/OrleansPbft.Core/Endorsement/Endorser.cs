@@ -25,8 +25,10 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     public override bool HasOpenWork => _drafts.Count > 0;
 
     /// <summary>True if the draft for the next slot waits only for the thread of the application's code.</summary>
+    /// <remarks>No trial begins after the term, because the next view would have to wait for it.</remarks>
     public bool IsTrialDue =>
         _drafts is [var draft, ..]
+        && !Replica.HasTermEnded
         && draft.Sequence == Replica.LastExecuted.Next
         && LastTrial?.IsOf(draft.Sequence, draft.Batch.Digest) != true
         && state is { HasEnded: false, IsCheckpointDue: false };

@@ -26,10 +26,11 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private EndorsedServices _services;
     private Batch? _draft; // the batch for _next while replicas try its calls; nothing else is proposed meanwhile
     private Instant _draftedAt;
-    private SequenceNumber _lastSlow; // the last proposal of this view whose trial had a call of seconds
+    private SequenceNumber _lastSlow; // the last batch whose trial may have had a call of seconds
     private View _view;
     private Instant _viewBeganAt;
     private bool _leads;
+    private bool _isResigning;
     private SequenceNumber _next;
     private SequenceNumber _lastProposed; // in this view
     private SequenceNumber _lastExecuted;
@@ -170,7 +171,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _known.Clear();
             _outstanding.Clear();
             _window = new(_options);
-            (_draft, _draftOrder, _lastSlow) = (null, new(), SequenceNumber.Zero);
+            (_draft, _draftOrder) = (null, new());
+            // A slow call ends its term, so the batch before this view is often such a one.
+            _lastSlow = update.Services.Index is null ? SequenceNumber.Zero : new(Math.Max(0, _next.Value - 1));
             _burst = null;
             _lastTook = _options.MaxBatchDelay;
         }
@@ -181,6 +184,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         _nullRequested = SequenceNumber.Max(_nullRequested, update.NullRequested);
         _defersUntil = SequenceNumber.Max(_defersUntil, update.DefersUntil);
         _services = update.Services;
+        _isResigning = update.IsResigning;
         if (_leads && update.Draft is { } draft && draft.Sequence == _next)
         {
             // A new leader takes over its predecessor's draft, because backups try only one draft for each slot. The
@@ -250,7 +254,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         if (!_leads || _draft is not null || _outstanding.Count >= _options.Pipeline || _window.Room == 0)
             return false;
-        if (_next > _stableCheckpoint.Plus(_options.LogWindow))
+        if (_isResigning || _next > _stableCheckpoint.Plus(_options.LogWindow))
             return false;
 
         // A trial is charged when its batch is executed. Until then, the same organisation could get the next turn too.

@@ -45,4 +45,7 @@ internal sealed record LeaderUpdate(
 
     /// <inheritdoc cref="ReplicatedState.DefersUntil"/>
     public SequenceNumber DefersUntil { get; init; }
+
+    /// <summary>True if the leader is to propose its open draft, and to begin no further batch in this view.</summary>
+    public bool IsResigning { get; init; }
 }

@@ -12,10 +12,15 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     // The view in which this replica's state diverged. The replica does not lead that view again, even after the
     // repair, because it cannot be sure which sequence numbers it had used.
     private View? _divergedIn;
+    private View? _resignsIn;
+    private SequenceNumber _lastDrafted; // in this view
     private LeaderUpdate? _sent;
     private Draft? _draft; // the last draft that was accepted from any leader, with its outcome once that is endorsed
     private List<RequestId>? _evicted;
     private HashSet<RequestId>? _deferred;
+
+    /// <inheritdoc cref="IReplicaState.HasUnexecutedDraft"/>
+    public bool HasUnexecutedDraft => _lastDrafted > Replica.LastExecuted;
 
     /// <summary>The draft for the next proposal; null if no leader has sent such a draft.</summary>
     private Draft? OpenDraft => _draft?.View == Replica.View && _draft.Sequence == _nextUnused ? _draft : null;
@@ -32,8 +37,13 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     /// <summary>
     /// Has the leader begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.
     /// </summary>
-    public void OnViewEntered() =>
+    public void OnViewEntered()
+    {
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.LastNewView!.Decision.Last, LowWatermark).Next;
+        _lastDrafted = SequenceNumber.Zero;
+    }
+
+    public void OnResigning() => (_resignsIn, _sent) = (Replica.View, null);
 
     public void OnStateDiverged() => _divergedIn = Replica.View;
 
@@ -70,6 +80,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
         }
 
         (_nextUnused, _draft) = (next, open);
+        _lastDrafted = open?.Sequence ?? _lastDrafted;
         return true;
     }
 
@@ -132,6 +143,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             RequestedCheckpoint = state.RequestedCheckpoint,
             NullRequested = Replica.NullRequested,
             DefersUntil = state.DefersUntil,
+            IsResigning = _resignsIn == Replica.View,
         };
         (_evicted, _deferred) = (null, null);
         Emit(Effect.InformLeader(_sent));

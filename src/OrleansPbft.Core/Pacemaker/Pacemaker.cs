@@ -11,7 +11,8 @@ namespace OrleansPbft.Core;
 /// <para>So f faulty replicas cannot end a view, and no correct replica leaves a view alone. Only progress depends on
 /// this class and its time-outs. A view change at any moment is safe.</para>
 /// </remarks>
-internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(context)
+/// <param name="hasDrafts">True if a service needs endorsements.</param>
+internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : ReplicaComponent(context)
 {
     /// <summary>
     /// How often a SUSPECT is sent within the time for which it counts (<see cref="Lease"/>), so that one lost message
@@ -25,13 +26,14 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     private const double PlannedResignation = 0.6;
     private const double PlannedSuspicion = 0.9;
 
-    private readonly ViewTimers _timers = new(context.Options);
+    private readonly ViewTimers _timers = new(context.Options, hasDrafts);
     private readonly (View View, Instant Until)[] _suspicions = new (View, Instant)[context.Options.Cluster.Replicas];
 
     // For each replica, the lowest view that it has not given up.
     private readonly View[] _wanted = new View[context.Options.Cluster.Replicas];
     private View _timedView; // the view that the timers run for
     private SuspicionCause _cause; // why this replica suspects the current view
+    private SuspicionCause _resignation; // why this replica resigns as soon as its last draft is executed
     private Instant _repeatAt = Instant.Never;
     private bool _primaryEquivocated;
     private bool _hasViewChangeQuorum;
@@ -41,6 +43,9 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
 
     /// <inheritdoc cref="IReplicaState.IsViewOver"/>
     public bool IsViewOver => CountGivenUp() - (HasGivenUp ? 1 : 0) >= Cluster.WeakQuorum;
+
+    /// <inheritdoc cref="IReplicaState.HasTermEnded"/>
+    public bool HasTermEnded => _cause == SuspicionCause.TermEnded;
 
     public override Instant NextDue => Instant.Min(_repeatAt, _timers.NextDue(Primary, Now));
 
@@ -84,7 +89,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     public void OnTrialStarted() => _timers.OnTrialStarted(Now);
 
     /// <inheritdoc cref="ViewTimers.OnTrialEnded"/>
-    public void OnTrialEnded() => _timers.OnTrialEnded(Now);
+    public void OnTrialEnded(bool isFinished) => _timers.OnTrialEnded(Now, isFinished);
 
     /// <summary>
     /// Handles a SUSPECT. A final SUSPECT counts for ever. Any other SUSPECT counts for one lease, and only if its
@@ -149,9 +154,21 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     }
 
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
+    /// <remarks>
+    /// The next view would have to wait for the trial of an open draft, and then repeat it. So the leader stops, and that
+    /// draft is executed first, unless this process is about to end.
+    /// </remarks>
     public void Resign(SuspicionCause cause)
     {
         if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
+            return;
+        if (hasDrafts && _resignation == SuspicionCause.None)
+        {
+            _resignation = cause;
+            Raise(new ReplicaEvent.Resigning());
+        }
+
+        if (Replica.HasUnexecutedDraft && cause != SuspicionCause.PrimaryResigned)
             return;
         // The backups see only a resignation and not its cause, so only this replica can report its slow disk.
         if (cause == SuspicionCause.SlowDisk)
@@ -164,6 +181,10 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
     {
         if (Replica.HasPendingRequests)
             _timers.OnBusy(Now);
+        if (_resignation != SuspicionCause.None)
+            Resign(_resignation);
+        else if (hasDrafts && _timers.IsTermOver(Now))
+            Resign(SuspicionCause.TermEnded);
         var isWaiting = Replica.IsActive ? Replica.HasPendingRequests || HasOpenReproposals : _hasViewChangeQuorum;
         // While this replica fetches or saves a state, its requests wait through no fault of the primary, so the
         // time-outs do not run.
@@ -202,10 +223,15 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
             return SuspicionCause.Equivocation;
         if (Replica.IsActive && _wanted[Primary.Index] > Replica.View)
         {
-            var isPlanned = _timers.IsRotationExpected(PlannedResignation, Now);
+            var isPlanned =
+                _timers.IsRotationExpected(PlannedResignation, Now)
+                || _timers.IsResignationDue(PlannedResignation, Now);
             return isPlanned ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
         }
 
+        // The primary is not to blame while a committed batch waits for a job of this replica, such as a slow read.
+        if (Replica.RunningJob is not null && Replica.FindSlot(Replica.LastExecuted.Next)?.Committed is not null)
+            return SuspicionCause.None;
         return _timers.FindExpired(IsPrimary ? null : Primary, Now);
     }
 
@@ -270,7 +296,7 @@ internal sealed class Pacemaker(ReplicaContext context) : ReplicaComponent(conte
         if (_timedView == Replica.View)
             return;
         _timedView = Replica.View;
-        (_primaryEquivocated, _hasViewChangeQuorum) = (false, false);
+        (_primaryEquivocated, _hasViewChangeQuorum, _resignation) = (false, false, SuspicionCause.None);
         _timers.OnNewView();
     }
 

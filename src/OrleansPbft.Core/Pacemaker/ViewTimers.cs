@@ -6,11 +6,16 @@ namespace OrleansPbft.Core;
 /// <em>rotation</em>.
 /// </summary>
 /// <remarks>
-/// The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
+/// <para>The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
 /// eventually gets enough time. The term ends however well the primary seems to work. It limits the harm of a primary
-/// that is slow or censors clients without being detected (ADR 0042).
+/// that is slow or censors clients without being detected (ADR 0042).</para>
+/// <para>A new view discards a trial, and must wait for its end all the same. So a view should not end during one.
+/// Replicas begin a trial at different times, and only the primary knows whether a draft is under way. Therefore the
+/// primary ends its own term, and its peers allow it <em>overtime</em>: as much of the new view's time-out as the
+/// primary has not used. A faulty primary could have wasted that time anyway (ADR 0063).</para>
 /// </remarks>
-internal sealed class ViewTimers(ProtocolOptions options)
+/// <param name="hasDrafts">False if no service needs endorsements. There is no overtime then.</param>
+internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
 {
     private static readonly Instant LongAgo = new(long.MinValue / 2);
 
@@ -21,9 +26,12 @@ internal sealed class ViewTimers(ProtocolOptions options)
     private Instant _busyAt = LongAgo; // when a request last waited or was executed
     private Instant _progressAt = LongAgo;
     private Instant _termBegan = LongAgo;
+    private bool _isTermPending; // from a view change until the first trial or progress
+    private TimeSpan _overtime;
     private int _viewsWithoutProgress;
     private Instant _trialBegan = Instant.Never; // while a trial runs
     private TimeSpan _termExtension; // until the next batch is executed
+    private Instant _peersDue = LongAgo; // until when peers may run a call that this replica could not finish
 
     /// <summary>
     /// How long a request must have waited before a silent primary is suspected. If a tick is late by more than this
@@ -33,10 +41,15 @@ internal sealed class ViewTimers(ProtocolOptions options)
 
     private Instant TermEnds => _termBegan.Plus(options.PrimaryTerm);
 
-    private Instant RotationDue => TermEnds.Plus(_termExtension);
+    private Instant RotationDue => Instant.Max(TermEnds.Plus(_overtime + _termExtension), _peersDue);
 
     private Instant ProgressDue =>
-        _waitingSince.Plus(_viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout));
+        Instant.Max(
+            _waitingSince.Plus(
+                _viewsWithoutProgress == 0 ? options.RequestTimeout : BackOff(options.ViewChangeTimeout)
+            ),
+            _peersDue
+        );
 
     public void ResetSilence(Instant now) => _listeningSince = now;
 
@@ -56,17 +69,18 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public void OnNewView()
     {
         _viewsWithoutProgress++;
+        _isTermPending = true;
         _waitingSince = Instant.Never;
     }
 
-    /// <summary>Notes that the view works. Its term begins with its first progress.</summary>
+    /// <summary>Notes that the view works. Its term begins with its first trial or progress.</summary>
     public void OnProgress(Instant now)
     {
-        if (_viewsWithoutProgress > 0)
-            _termBegan = now;
+        BeginPendingTerm(now);
         _viewsWithoutProgress = 0;
         _progressAt = now;
         _termExtension = TimeSpan.Zero;
+        _peersDue = LongAgo;
         _waitingSince = Instant.Never;
     }
 
@@ -75,7 +89,7 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public void OnBusy(Instant now)
     {
         if (now >= _busyAt.Plus(options.PrimaryTerm))
-            _termBegan = now;
+            BeginTerm(now);
         _busyAt = now;
     }
 
@@ -86,23 +100,29 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// <remarks>A new view discards the trial, so a call that is slower than a time-out would otherwise never end.</remarks>
     public void OnTrialStarted(Instant now)
     {
+        BeginPendingTerm(now);
         OnBusy(now);
         _trialBegan = now;
     }
 
     /// <summary>Moves the deadlines in proportion to the trial, so that a cheap draft gains a primary no time.</summary>
     /// <remarks>
-    /// A trial that began within the term extends the term by its duration, and by as much again for slower peers. The
-    /// extension ends with the next batch. If extensions added up, the term of a busy primary would hardly ever end.
+    /// A trial extends the term by its duration, until the next batch. If extensions added up, the term of a busy primary
+    /// would hardly ever end.
     /// </remarks>
-    public void OnTrialEnded(Instant now)
+    /// <param name="isFinished">
+    /// False if this replica has refused or abandoned a call. It cannot tell how long its peers need for that call, so
+    /// it allows them the longest job.
+    /// </param>
+    public void OnTrialEnded(Instant now, bool isFinished)
     {
         Invariant.Require(_trialBegan <= now, "a trial ends after it has begun");
         var duration = now.Since(_trialBegan);
         if (_waitingSince != Instant.Never)
             _waitingSince = Instant.Min(_waitingSince.Plus(duration), now);
-        if (_trialBegan < TermEnds)
-            _termExtension = 2 * duration;
+        _termExtension = duration;
+        if (!isFinished)
+            _peersDue = _trialBegan.Plus(TimeLimits.LongestJob);
         _trialBegan = Instant.Never;
     }
 
@@ -116,6 +136,9 @@ internal sealed class ViewTimers(ProtocolOptions options)
     /// <summary>Returns true in the last fifth of the term, and after it.</summary>
     public bool IsTermEnding(Instant now) => WasBusySince(_termBegan.Plus(options.PrimaryTerm * 0.8), now);
 
+    /// <summary>Returns true after the term, whatever overtime and trials add to it.</summary>
+    public bool IsTermOver(Instant now) => WasBusySince(TermEnds, now);
+
     /// <summary>
     /// Returns true if the view works and the fraction <paramref name="share"/> of its term has passed. A SUSPECT gives
     /// no reason. So diagnostics use this method to tell a rotation from a failure.
@@ -124,6 +147,16 @@ internal sealed class ViewTimers(ProtocolOptions options)
     public bool IsRotationExpected(double share, Instant now) =>
         WasBusySince(_termBegan.Plus(options.PrimaryTerm * share), now)
         && now < _progressAt.Plus(options.SilenceTimeout / 2);
+
+    /// <summary>
+    /// Returns true if the primary may have resigned for its term without recent progress: after a slow trial, or for a
+    /// request that ends a pause and that this replica has not seen.
+    /// </summary>
+    public bool IsResignationDue(double share, Instant now) =>
+        hasDrafts
+        && !_isTermPending
+        && now >= _termBegan.Plus(options.PrimaryTerm * share)
+        && now < _busyAt.Plus(options.PrimaryTerm);
 
     /// <summary>Returns the time-out that has expired, if any.</summary>
     public SuspicionCause FindExpired(ReplicaId? primary, Instant now)
@@ -146,6 +179,20 @@ internal sealed class ViewTimers(ProtocolOptions options)
             : Instant.Min(Future(SilenceDue(primary)), Instant.Min(Future(ProgressDue), Future(RotationDue)));
 
         Instant Future(Instant due) => due > now ? due : Instant.Never;
+    }
+
+    private void BeginPendingTerm(Instant now)
+    {
+        if (_isTermPending)
+            BeginTerm(now);
+        _isTermPending = false;
+    }
+
+    private void BeginTerm(Instant now)
+    {
+        var unused = options.ViewChangeTimeout - now.Since(Instant.Min(_waitingSince, now));
+        _termBegan = now;
+        _overtime = hasDrafts ? TimeSpans.Max(unused, TimeSpan.Zero) : TimeSpan.Zero;
     }
 
     private Instant SilenceDue(ReplicaId primary) =>

@@ -80,6 +80,9 @@ internal sealed class DraftCluster : Observer, IDisposable
     /// <summary>The executed batches in order, each with the time at which the first replica executed it.</summary>
     public List<(Batch Batch, Instant At)> Executed { get; } = [];
 
+    /// <summary>The causes for which replicas have suspected their views.</summary>
+    public HashSet<SuspicionCause> Suspicions { get; } = [];
+
     /// <summary>When a replica last sent its peers anything but the periodic STATUS and HEALTH.</summary>
     public Instant LastActivity { get; private set; }
 
@@ -115,6 +118,17 @@ internal sealed class DraftCluster : Observer, IDisposable
         while (answer is null)
             Require(Time.RunNext(began.Plus(TimeSpan.FromMinutes(1))), "Liveness: a call does not end.");
         return (answer.Value, Time.Now.Since(began));
+    }
+
+    /// <summary>Has the first client make a call, and waits until the time-outs of all correct replicas run for it.</summary>
+    public void CallAllReplicas(Action<ExecutionStatus> onAnswered)
+    {
+        Call(0, onAnswered);
+        while (Replicas.Any(static replica => replica is { Behaviour: null, Machine.Pending: 0 }))
+            Require(
+                Time.RunNext(Time.Now.Plus(Options.RequestTimeout)),
+                "Liveness: a call does not reach the backups."
+            );
     }
 
     /// <summary>Makes a batch with a new request of the attacker's client. By default it needs endorsements.</summary>
@@ -153,6 +167,8 @@ internal sealed class DraftCluster : Observer, IDisposable
             && executed.Sequence.Value > Executed.Count
         )
             Executed.Add((executed.Batch!, Time.Now));
+        if (effect is { Kind: EffectKind.Report, Event: { Kind: ProtocolEventKind.Suspected } suspected })
+            Suspicions.Add(suspected.SuspicionCause);
     }
 
     public override void OnSent(int from, ReplicaSet to, in Input message)

@@ -18,29 +18,30 @@ internal sealed class StallAttack(DraftCluster cluster, TimeSpan trial, TimeSpan
 
     private SequenceNumber NextSlot => new(cluster.Executed.Count + 1);
 
-    /// <summary>Checks that the primary gains only what its first and last trials are worth.</summary>
+    /// <summary>Checks that the primary gains only the duration of one trial.</summary>
     /// <returns>How long the call has waited.</returns>
     public TimeSpan Run()
     {
         var options = cluster.Options;
-        var limit = options.ViewChangeTimeout + options.PrimaryTerm + (3 * trial) + Margin;
-        var began = cluster.Time.Now;
-        TimeSpan? waited = null;
+        var limit = options.ViewChangeTimeout + options.PrimaryTerm + trial + Margin;
+        Instant? answered = null;
         cluster.Replicas[Liar].Behaviour = new IdlePrimary(cluster.ContextOf(Liar));
         cluster.TimingOf = (_, client) => new(client == DraftCluster.Clients ? trial : TimeSpan.Zero);
         cluster.ChangeView();
         cluster.Pass(Margin);
-        cluster.Call(0, _ => waited = cluster.Time.Now.Since(began));
+        cluster.CallAllReplicas(_ => answered = cluster.Time.Now);
+        var began = cluster.Time.Now;
 
         cluster.Pass(options.ViewChangeTimeout - (2 * Margin));
+        var lastChance = cluster.Time.Now.Plus(options.PrimaryTerm - Margin);
         DraftAndDiscard(firstDelay);
-        var lastChance = cluster.Time.Now.Plus(options.PrimaryTerm - (2 * Margin));
         while (cluster.Time.Now.Plus(trial + Margin) < lastChance)
             DraftAndDiscard(TimeSpan.Zero);
         cluster.Pass(lastChance.Since(cluster.Time.Now));
-        while (waited is null && cluster.Time.Now < began.Plus(2 * limit))
+        while (answered is null && cluster.Time.Now < began.Plus(2 * limit))
             DraftAndDiscard(lastDelay);
 
+        var waited = answered?.Since(began);
         DraftCluster.Require(
             waited <= limit,
             $"Censorship: a call has waited for {waited ?? 2 * limit}, and may wait for {limit}."

@@ -15,13 +15,27 @@ internal readonly record struct CallTiming(
 );
 
 /// <summary>Runs one replica's jobs in virtual time. A timing applies to a whole request or read.</summary>
+/// <remarks>A read of more than a second gets no answer. Its client has had it ordered by then.</remarks>
 internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTiming> timingOf) : IServiceThread
 {
     public void Start(ServiceJob job, ICallMonitor monitor, Action onEnded)
     {
         var timer = new JobTimer(job, timingOf, time, monitor);
         job.Run(timer);
-        time.After(timer.Duration, onEnded);
+        if (job is ReadJob read && timer.Duration > TimeLimits.BatchBehindRead)
+            Watch(read, timer.Duration, batchDelay: TimeSpan.Zero, onEnded);
+        else
+            time.After(timer.Duration, onEnded);
+    }
+
+    /// <summary>Ends a long read early if a batch waits for it, as the silo's watchdog does.</summary>
+    private void Watch(ReadJob read, TimeSpan left, TimeSpan batchDelay, Action onEnded)
+    {
+        var tick = TimeSpans.Min(left, TimeLimits.WatchdogTick);
+        if (left == TimeSpan.Zero || batchDelay > TimeLimits.BatchBehindRead)
+            onEnded();
+        else
+            time.After(tick, () => Watch(read, left - tick, batchDelay + (read.DelaysBatch ? tick : default), onEnded));
     }
 
     private sealed class JobTimer(
@@ -47,7 +61,7 @@ internal sealed class TimedServiceThread(VirtualTime time, Func<ClientId, CallTi
             Duration += timing.Duration;
             var slice = job is ReadJob ? TimeLimits.ReadSlice : TimeLimits.TrialSlice;
             _isLast |= timing.IsLast || (timing.Calls > 0 && Duration >= slice);
-            if (timing.IsAbandoned)
+            if (timing.IsAbandoned || (job is ReadJob && timing.Duration > TimeLimits.BatchBehindRead))
                 job.Abandon("The call hangs, or is in quarantine.");
         }
     }

@@ -30,20 +30,16 @@ public sealed class SlowTrialTests : DraftTestBase
     }
 
     [Fact]
-    public void A_trial_that_begins_after_the_term_does_not_extend_it()
+    public void No_trial_begins_after_the_term()
     {
         _backup.StepAll(DraftOf(1, Call(1)), DraftOf(2, Call(2)));
         _backup.Tick(2 * _backup.Options.PrimaryTerm);
         _trials.Finish(_backup);
+
         _backup.Execute(ProposalOf(LastTrialOf(_backup)));
-        Assert.Single(_backup.Events(ProtocolEventKind.TrialStarted));
 
-        _backup.Tick(2 * _backup.Options.PrimaryTerm);
-        Assert.NotEmpty(_backup.Broadcast<Suspect>());
-
-        _trials.Finish(_backup);
-        _backup.Tick(_backup.Options.RequestTimeout / 2);
-        Assert.NotEmpty(_backup.Broadcast<Suspect>());
+        Assert.Equal([SuspicionCause.TermEnded], Suspicions);
+        Assert.Empty(_backup.Events(ProtocolEventKind.TrialStarted));
     }
 
     [Fact]
@@ -84,9 +80,10 @@ public sealed class SlowTrialTests : DraftTestBase
     }
 
     [Fact]
-    public void A_primary_that_proposes_a_call_without_an_outcome_censors_it_for_one_term()
+    public void A_primary_that_proposes_a_call_without_an_outcome_censors_it_for_one_term_with_overtime()
     {
-        for (var second = 1; second <= _backup.Options.PrimaryTerm.TotalSeconds; second++)
+        var limit = _backup.Options.PrimaryTerm + _backup.Options.ViewChangeTimeout;
+        for (var second = 1; second <= limit.TotalSeconds; second++)
         {
             _backup.Execute(Make.PrePrepare(second, Call(client: 9)));
             Assert.Empty(_backup.Replies);
