@@ -62,7 +62,7 @@ public sealed class SlowCallTests(ITestOutputHelper output)
             (new(Seconds(11), IsAbandoned: true), Call),
         ];
         // A run up to a checkpoint is costly, and only the last fifth of a term is special then.
-        var moments = job == Job.DraftAfterCheckpoint ? [Seconds(3.5), Seconds(4.5)] : Moments(until: 6);
+        var moments = job == Job.DraftAfterCheckpoint ? [Seconds(3.5), Seconds(4.5)] : Moments(until: 7);
 
         var runs = (
             from seed in Seeds
