@@ -120,7 +120,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         app.MapPbftRelay("/");
         await app.StartAsync(Cancelled);
         using var http = new HttpClient { Timeout = SafetyNet.Limit };
-        var refusal = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+        var refusal = await Assert.ThrowsAsync<PbftRefusedException>(() =>
             new HttpCallRelay(http, new(app.Urls.Single())).GetIdAsync(Cancelled)
         );
         Assert.Contains("404. This cluster keeps no ledger", refusal.Message);
@@ -162,7 +162,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         await fixture.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
 
         async Task<string> RefusalOfAsync(string token) =>
-            (await Assert.ThrowsAsync<PbftConnectionException>(() => relay.SendAsync(token, Cancelled))).Message;
+            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, Cancelled))).Message;
     }
 
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>

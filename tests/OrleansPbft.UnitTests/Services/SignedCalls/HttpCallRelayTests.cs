@@ -9,7 +9,7 @@ public sealed class HttpCallRelayTests
     [Fact]
     public async Task A_refusal_is_quoted_in_one_short_line()
     {
-        var refusal = await Assert.ThrowsAsync<PbftConnectionException>(() =>
+        var refusal = await Assert.ThrowsAsync<PbftRefusedException>(() =>
             SendAsync($$"""{"detail":"a\n{{new string('b', 9000)}}"}""", length: null)
         );
 
