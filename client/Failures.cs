@@ -12,6 +12,7 @@ internal static class Failures
         exception switch
         {
             PbftTimeoutException timeout => Of(ExitCode.NoQuorum, timeout),
+            PbftOutcomeUnknownException unknown => Of(ExitCode.NoQuorum, unknown),
             PbftBusyException busy => Of(ExitCode.Busy, busy),
             PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
             PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),

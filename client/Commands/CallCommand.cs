@@ -36,6 +36,17 @@ internal static class CallCommand
                 throw new UsageException(
                     "An id belongs to a key, and without --key or --config each start of the console has a new one. Use one of them, or the prompt."
                 );
+            // A failure to connect says as little about earlier attempts with the id as a failure of the call.
+            return await CallRetry.RunAsync(
+                parse.GetValue(id),
+                () => CallAsync(parse, cancelled),
+                TimeProvider.System,
+                cancelled
+            );
+        });
+
+        async Task<CommandOutput> CallAsync(ParseResult parse, CancellationToken cancelled)
+        {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var known = context.Seen.Grains = await grains.DescribeAsync(cancelled);
             if (parse.GetValue(grain) is not { } name)
@@ -52,12 +63,9 @@ internal static class CallCommand
                     GrainArgument.Of(parameter.Name, Read(word, parameter.Type))
                 )
                 .ToArray();
-            var client = new GrainClient(context.Receipt.Track(grains.Client, parse));
-            var call = new GrainCall(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id));
-            var answer = await CallRetry.RunAsync(
-                call.Id,
-                () => client.AskAsync(call, called.IsReadOnly, cancelled),
-                TimeProvider.System,
+            var answer = await new GrainClient(context.Receipt.Track(grains.Client, parse)).AskAsync(
+                new(name, parse.GetRequiredValue(key)!, called.Name, args, parse.GetValue(id)),
+                called.IsReadOnly,
                 cancelled
             );
             context.Seen.SeeKey(parse.GetRequiredValue(key)!);
@@ -67,7 +75,7 @@ internal static class CallCommand
                 : JsonSerializer.Serialize(answer.Value, ConsoleJson.OneLine);
             var quorum = new ReplyQuorum(answer.View, answer.Sequence, answer.Replicas);
             return CommandOutput.Done([shown, $"  {quorum}"], new { result = answer.Value }, quorum);
-        });
+        }
     }
 
     private static CommandOutput List(GrainContract[] grains)

@@ -33,6 +33,7 @@ internal sealed class InputGuard
         HeaderNames.IfModifiedSince,
         HeaderNames.IfUnmodifiedSince,
         HeaderNames.IfRange,
+        HeaderNames.ContentRange, // a partial write would replace the whole value (RFC 9110, 14.5)
     ];
 
     private readonly HttpInput[] _inputs;
@@ -96,7 +97,7 @@ internal sealed class InputGuard
         }
 
         if (!HttpMethods.IsGet(request.Method) && Array.Find(Preconditions, request.Headers.ContainsKey) is { } header)
-            return $"This path does not support the header {header}, so the request would run unconditionally. Send the request without it.";
+            return $"This path does not support the header {header}, so the request would run without that limit. Send the request without it.";
         return !_takesBody && request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody == true
             ? $"This path takes no body with {request.Method}. Its parameters are: {ListParameters()}."
             : null;

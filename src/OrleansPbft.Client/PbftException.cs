@@ -150,7 +150,7 @@ public sealed class PbftCallIdConflictException(string message)
 {
     internal static PbftCallIdConflictException Of(string id) =>
         new(
-            $"A call with the id {id} exists, with another method or other arguments. It may be an earlier attempt at the same work, "
+            $"A call with the id {id} exists, but differs in its grain, its method, or the spelling of its arguments. It may be an earlier attempt at the same work, "
                 + "so read the grain or its history to learn what it did."
         )
         {

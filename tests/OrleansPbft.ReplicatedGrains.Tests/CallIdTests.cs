@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
+using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -28,6 +29,8 @@ public sealed class CallIdTests
         Task<string> Draw(int width);
 
         Task Jam(int messageChars, int fieldChars);
+
+        Task Cancel();
     }
 
     private int StoredIds => _grains.Service.Values.Keys(IdempotencyStore.Prefix).Count();
@@ -195,13 +198,16 @@ public sealed class CallIdTests
     public void The_failures_of_each_user_and_each_named_key_have_a_room_that_expiry_frees()
     {
         const int BytesOfFailure = 2048 + 1000;
-        _grains.State.Options.MaxStateMiB = 24; // a sixteenth of it is the room of a key
+        const int RoomOfKey = 1 << 20;
+        _grains.State.Options.MaxStateMiB = 16;
         _grains.Call(GrainCall.SetRoles($"{Client}", "web", []));
         _grains.Call(GrainCall.AllowUsers($"{Client}", new("bank", [])));
 
-        Assert.Equal((1 << 20) / BytesOfFailure, CountSettled("eve", calls: 400), tolerance: 2f);
-        Assert.Equal((1 << 19) / BytesOfFailure, CountSettled("ada", calls: 400), tolerance: 2f);
-        Assert.Equal(0, CountSettled(user: null, calls: 1));
+        var ofUser = CountSettled("eve", calls: 40);
+        Assert.Equal(RoomOfKey / 16 / BytesOfFailure, ofUser, tolerance: 2f);
+        Assert.Equal(ofUser, CountSettled("ada", calls: 40));
+        Assert.Equal(RoomOfKey / BytesOfFailure, (2 * ofUser) + CountSettled(user: null, calls: 400), tolerance: 2f);
+        Assert.Equal(0, CountSettled("bob", calls: 1));
         Assert.Equal("1", Draw("success"));
 
         _grains.Wait(2 * Retention);
@@ -238,6 +244,40 @@ public sealed class CallIdTests
         Assert.Equal(ExecutionStatus.Failed, _grains.Submit(Client, call.Encode())[0].Status);
     }
 
+    [Fact]
+    public async Task A_grain_that_cancels_itself_does_not_pass_for_a_cancelled_call()
+    {
+        var dispenser = new ReplicatedGrainTester(typeof(TicketDispenser)).GetGrain<ITicketDispenser>("a");
+
+        Assert.False(
+            (await Assert.ThrowsAsync<PbftOperationException>(dispenser.WithCallId("a").Cancel)).MayHaveExecuted
+        );
+    }
+
+    [Fact]
+    public async Task A_key_cannot_run_one_id_both_signed_and_directly()
+    {
+        var tester = new ReplicatedGrainTester(typeof(TicketDispenser));
+        var user = tester.EnrollUser("ada@bank");
+        tester.Client = user.Id;
+
+        foreach (
+            var (id, first, second) in new (string, IPbftClient, IPbftClient)[]
+            {
+                ("1", user, tester),
+                ("2", tester, user),
+            }
+        )
+        {
+            Assert.Equal(id, await DrawAsync(first, id));
+            await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => DrawAsync(second, id));
+            Assert.Equal(id, await DrawAsync(first, id));
+        }
+
+        static Task<string> DrawAsync(IPbftClient client, string id) =>
+            client.GetGrain<ITicketDispenser>("a").WithCallId(id).Draw(0);
+    }
+
     private static GrainCall JamOf(string id, int messageChars = 10, int fieldChars = 0) =>
         ExecutedGrains.CallOf<TicketDispenser>(nameof(ITicketDispenser.Jam), messageChars, fieldChars) with
         {
@@ -258,6 +298,8 @@ public sealed class CallIdTests
         private int _last;
 
         public Task<string> Draw(int width) => Task.FromResult($"{++_last}".PadLeft(width));
+
+        public Task Cancel() => throw new OperationCanceledException();
 
         public Task Jam(int messageChars, int fieldChars) =>
             throw new JammedException(new('é', messageChars)) { Ticket = new('t', fieldChars) };

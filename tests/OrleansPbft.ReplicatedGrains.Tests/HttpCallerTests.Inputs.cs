@@ -48,6 +48,7 @@ public sealed partial class HttpCallerTests
     {
         await AnswerAsync(NoteOf("once"), OK, (IdHeader, "invoice"));
         await AnswerAsync(NoteOf("once"), OK, (IdHeader, "invoice"));
+        await AnswerAsync(NoteOf("once"), OK, (IdHeader, "\"invoice\""));
         await AnswerAsync(NoteOf("once", id: "invoice"), OK);
         await AnswerAsync(NoteOf("once", id: "invoice"), OK, (IdHeader, "invoice"));
         await AnswerAsync("POST grains/CallerEchoGrain/Note?key=once", OK, (IdHeader, "invoice"));
@@ -83,6 +84,7 @@ public sealed partial class HttpCallerTests
         await AnswerAsync($"{Note}&receipt=true&Receipt=false", BadRequest);
         await AnswerAsync(Note, BadRequest, ("If-Match", "\"1\""));
         Assert.Contains("is there 2 times", await SendLinesAsync(Note, $"{IdHeader}: a\r\n{IdHeader}: b"));
+        Assert.Contains("Content-Range", await SendLinesAsync(Note, "Content-Range: bytes 0-1/4"));
         Assert.Empty(await SeenByAsync("refused"));
 
         await AnswerAsync(Note, OK);
@@ -99,8 +101,9 @@ public sealed partial class HttpCallerTests
     }
 
     [Fact]
-    public async Task An_empty_version_and_the_limit_of_a_stream_are_refused()
+    public async Task An_empty_version_and_a_wrong_position_or_limit_of_a_stream_are_refused()
     {
+        await AnswerAsync("GET events", BadRequest, ("Accept", "text/event-stream, */*"), ("Last-Event-ID", "x"));
         Assert.Contains("ifVersion", await AnswerAsync("DELETE kv/a?ifVersion=", BadRequest));
         Assert.Contains(
             "no limit",

@@ -89,6 +89,27 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
         Assert.Equal(5, (await Assert.ThrowsAsync<ShortageException>(() => refused.Add(-5))).Missing);
     }
 
+    [Theory, MemberData(nameof(Routes))]
+    public async Task A_one_way_call_with_an_id_waits_for_its_outcome(bool isClient)
+    {
+        var depot = DepotOf(isClient).WithCallId(_key);
+        await depot.Add(1);
+
+        await Assert.ThrowsAsync<PbftCallIdConflictException>(depot.AddOne);
+    }
+
+    [Theory, MemberData(nameof(Routes))]
+    public async Task The_exception_of_a_call_filter_does_not_pass_for_the_outcome_of_an_id(bool isClient)
+    {
+        var depot = DepotOf(isClient).WithCallId(_key);
+        cluster.FailOnce[_key] = new ArgumentException("The filter is broken.");
+
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => depot.Add(1));
+
+        Assert.IsType<ArgumentException>(unknown.InnerException);
+        Assert.Equal((1, 1), (await DepotOf(isClient).Count(), await depot.Add(1)));
+    }
+
     [Fact]
     public async Task An_ordinary_grain_gets_a_reference_with_its_call_id_or_is_not_called()
     {
@@ -208,6 +229,9 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
 
         public ConcurrentBag<(string Key, System.Reflection.MethodInfo Method)> Filtered { get; } = [];
 
+        /// <summary>What the call filter throws after the next call of a key.</summary>
+        public ConcurrentDictionary<string, Exception> FailOnce { get; } = [];
+
         public async ValueTask InitializeAsync()
         {
             var builder = HostTests.Builder(1);
@@ -221,11 +245,13 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
 
         public ValueTask DisposeAsync() => Orleans.DisposeAsync();
 
-        private Task Record(IIncomingGrainCallContext context)
+        private async Task Record(IIncomingGrainCallContext context)
         {
             if (context.Grain is IDepot && context.ImplementationMethod is not null)
                 Filtered.Add(($"{context.TargetId.Key}", context.InterfaceMethod));
-            return context.Invoke();
+            await context.Invoke();
+            if (FailOnce.TryRemove($"{context.TargetId.Key}", out var failure))
+                throw failure;
         }
     }
 

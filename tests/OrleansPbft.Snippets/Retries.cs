@@ -21,7 +21,7 @@ public static class Examples
         }
         catch (PbftException unknown) when (unknown.MayHaveExecuted)
         {
-            Console.WriteLine($"Not known yet. {unknown.Message}"); // keep the id, and see the table below
+            Console.WriteLine($"Take no other id. {unknown.Message}"); // the table below says what to do
         }
         catch (InsufficientFundsException)
         {

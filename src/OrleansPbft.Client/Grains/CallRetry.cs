@@ -51,7 +51,7 @@ internal static class CallRetry
     }
 
     /// <summary>Describes the failure of one attempt, which says nothing about the other attempts with its id.</summary>
-    public static PbftOutcomeUnknownException ToUnknown(string id, PbftException failure) =>
+    public static PbftOutcomeUnknownException ToUnknown(string id, Exception failure) =>
         failure as PbftOutcomeUnknownException
         ?? new(
             id,
@@ -68,7 +68,8 @@ internal static class CallRetry
             PbftOperationException refused => refused.Status == ExecutionStatus.NotExecuted,
             PbftRefusedException refused => refused.Status == (int)HttpStatusCode.TooManyRequests,
             InvalidDataException => false, // a relay was caught lying
-            PbftIndexNotReadyException or PbftNotListedException or PbftFaultyClusterException => false,
+            ArgumentException or PbftIndexNotReadyException or PbftNotListedException or PbftFaultyClusterException =>
+                false,
             _ => true,
         };
 }

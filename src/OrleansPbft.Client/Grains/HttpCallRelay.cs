@@ -7,7 +7,7 @@ namespace OrleansPbft;
 /// <summary>Reaches the relay that a web server has added with <c>MapPbftRelay</c>, or a silo's <c>/v1/relay</c>.</summary>
 /// <remarks>
 /// HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy of it goes over
-/// another connection every 3 s, and the first answer counts. A relay submits the copies of a token only once.
+/// another connection every 3 s, and 1 s later for each 4 KB of it. The first success counts. A relay submits the copies of a token only once.
 /// </remarks>
 /// <param name="http">
 /// Has the time-out, and whatever credentials the server demands. The caller disposes of it. Set its handler's
@@ -19,6 +19,8 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
     // A hostile relay must fill neither the memory nor a log.
     private const int MaxResponseBytes = 64 << 20;
     private const int MaxQuotedChars = 500;
+
+    private const int SlowLinkBytesPerSecond = 4000; // a copy must not take the link from a request that is still being sent
 
     private static readonly TimeSpan HedgeAfter = TimeSpan.FromSeconds(3);
 
@@ -62,13 +64,16 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
     private async Task<string> HedgeAsync(string? token, CancellationToken cancellationToken)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        var delay = HedgeAfter + TimeSpan.FromSeconds((token?.Length ?? 0) / SlowLinkBytesPerSecond);
         var first = RequestAsync(token, ended.Token);
         for (var isFirst = true; ; isFirst = false)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(ended.Token);
-            var due = Task.Delay(HedgeAfter, Time, replaced.Token);
+            var due = Task.Delay(delay, Time, replaced.Token);
             var newest = isFirst ? first : RequestAsync(token, replaced.Token);
             var winner = await Task.WhenAny(first, newest, due);
+            if (winner != first && winner.Exception is not null) // a copy has failed, but the first may still succeed
+                winner = await Task.WhenAny(first, due);
             await (winner == due ? replaced : ended).CancelAsync();
             if (winner is Task<string> answer)
                 return await answer;

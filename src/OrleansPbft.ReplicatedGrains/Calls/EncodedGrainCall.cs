@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Orleans.CodeGeneration;
 using Orleans.Serialization.Invocation;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -33,6 +34,8 @@ internal sealed class EncodedGrainCall : EncodedRequest
     public EncodedGrainCall(GrainCall call, GrainMethod method, CancellationToken cancellation)
         : base(method)
     {
+        if (call.Id is not null) // the caller would take a completed call for the outcome of its id
+            Options &= ~InvokeMethodOptions.OneWay;
         _call = call;
         _cancellation = cancellation;
         _trace = Spans.CallersContext();

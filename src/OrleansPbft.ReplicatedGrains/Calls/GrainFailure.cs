@@ -105,6 +105,7 @@ internal static class GrainFailure
             refusal.Details is { } details
             && Type.GetType(details.Type) is { IsAbstract: false } type
             && type.IsAssignableTo(typeof(Exception))
+            && !type.IsAssignableTo(typeof(OperationCanceledException)) // that would say that the call may still run
             && (reader with { RequiresAllMembers = true }).ReadAll(FieldsOf(type), details.Fields, "The exception")
                 is Exception complete
                 ? Create(complete, details.Parameter, refusal.Message, refusal)

@@ -56,12 +56,9 @@ internal abstract class OrleansReference(
             }
             // Orleans or a call filter has thrown this, so it must not pass for the grain's exception and the id's outcome.
             catch (Exception failure)
-                when (call.Id is not null
-                    && failure is not (PbftException or ArgumentException)
-                    && !cancellationToken.IsCancellationRequested
-                )
+                when (call.Id is not null && failure is not PbftException && !cancellationToken.IsCancellationRequested)
             {
-                throw new PbftConnectionException(failure.Message, mayHaveExecuted: true, failure);
+                throw CallRetry.ToUnknown(call.Id, failure);
             }
         }
     }

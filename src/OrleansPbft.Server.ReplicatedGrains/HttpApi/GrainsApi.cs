@@ -2,6 +2,7 @@ using System.ComponentModel;
 using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
+using Microsoft.Net.Http.Headers;
 using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
@@ -246,8 +247,9 @@ internal static class GrainsApi
     {
         if (call.User is not null)
             throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
-        if (http.Request.Headers[CallId.Name] is [var id])
+        if (http.Request.Headers[CallId.Name] is [var header])
         {
+            var id = $"{HeaderUtilities.UnescapeAsQuotedString(header)}"; // the IETF's draft has quotes, and most clients none
             if (call.Id is not null && call.Id != id)
                 throw new BadHttpRequestException(
                     $"The body's id differs from the header {CallId.Name}. Send only one of them."

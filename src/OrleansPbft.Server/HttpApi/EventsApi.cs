@@ -52,13 +52,14 @@ internal static class EventsApi
 
         if (context.Request.Query.ContainsKey(nameof(limit)))
             throw new BadHttpRequestException("A stream has no limit. Leave it out, or ask for JSON.");
+        after = LastOf(context.Request) ?? after;
         if (!streams.TryEnter())
             return streams.Refuse(context.Response);
         try
         {
             context.Response.ContentType = EventStream;
             context.Response.Headers.CacheControl = "no-store";
-            await streams.SendAsync(context, LastOf(context.Request) ?? after ?? history.LastEvent);
+            await streams.SendAsync(context, after ?? history.LastEvent);
             return TypedResults.Empty;
         }
         finally
@@ -75,7 +76,7 @@ internal static class EventsApi
             );
 
     private static long? LastOf(HttpRequest request) =>
-        long.TryParse(request.Headers[LastEventId], NumberStyles.None, CultureInfo.InvariantCulture, out var id)
-            ? id
-            : null;
+        request.Headers[LastEventId] is not [{ Length: > 0 } text, ..] ? null
+        : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var id) ? id
+        : throw new BadHttpRequestException($"{LastEventId} must be the number of an event.");
 }

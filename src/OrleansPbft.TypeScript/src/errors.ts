@@ -101,7 +101,7 @@ export class CallIdConflictError extends PbftError {
     readonly receipt: VerifiedReceipt,
   ) {
     super(
-      `A call with the id ${callId} exists, with another method or other arguments. It may be an earlier attempt at the same work, so read the grain or its history to learn what it did.`,
+      `A call with the id ${callId} exists, but differs in its grain, its method, or the spelling of its arguments. It may be an earlier attempt at the same work, so read the grain or its history to learn what it did.`,
     );
   }
 }

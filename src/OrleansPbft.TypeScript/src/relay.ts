@@ -5,6 +5,8 @@ import { parseObject } from './json.js';
 const maxResponseCharacters = 64 << 20;
 const maxQuotedCharacters = 500;
 const hedgeAfterMilliseconds = 3000;
+/** A copy must not take the link from a request that is still being sent. */
+const slowLinkBytesPerSecond = 4000;
 
 /** A server that passes signed calls to the cluster. Nothing that it answers is trusted. */
 export interface Relay {
@@ -40,6 +42,8 @@ export class HttpRelay implements Relay {
    * connection every 3 s. The first request stays open, because it may only be slow. Each copy replaces the one before.
    */
   async #hedge(request: RequestInit, signal: AbortSignal): Promise<string> {
+    const bytes = typeof request.body === 'string' ? request.body.length : 0;
+    const delay = hedgeAfterMilliseconds + 1000 * Math.floor(bytes / slowLinkBytesPerSecond);
     const first = new AbortController();
     let copy = new AbortController();
     let timer: ReturnType<typeof setInterval> | undefined;
@@ -52,8 +56,8 @@ export class HttpRelay implements Relay {
         timer = setInterval(() => {
           copy.abort();
           const own = (copy = new AbortController()).signal;
-          this.#request({ ...request, signal: own }).then(resolve, (error: unknown) => own.aborted || reject(error));
-        }, hedgeAfterMilliseconds);
+          this.#request({ ...request, signal: own }).then(resolve, () => {}); // the first may still succeed
+        }, delay);
       });
     } finally {
       clearInterval(timer);
@@ -65,10 +69,8 @@ export class HttpRelay implements Relay {
 
   async #request(request: RequestInit): Promise<string> {
     const response = await fetch(this.#url, { ...this.#options, ...request }).catch((cause: unknown) => {
-      throw new RelayError(
-        `The relay at ${String(this.#url)} did not answer (${String(cause)}). A page of another origin needs the relay's CORS.`,
-        { cause },
-      );
+      const hint = request.signal?.aborted ? '' : " A page of another origin needs the relay's CORS.";
+      throw new RelayError(`The relay at ${String(this.#url)} did not answer (${String(cause)}).${hint}`, { cause });
     });
     const { ok, status } = response;
     const text = await readText(response);

@@ -32,3 +32,18 @@ for (const [answering, cause] of [
     assert.ok(sent.every(({ request }) => request.body === 'token'));
   });
 }
+
+test('a large request is copied later, and outlasts a copy that fails', async (context) => {
+  context.mock.timers.enable({ apis: ['setInterval'] });
+  const answers: ((response: Response) => void)[] = [];
+  context.mock.method(globalThis, 'fetch', () => new Promise((answer) => answers.push(answer)));
+
+  const call = new HttpRelay('http://relay.invalid').send('t'.repeat(40_000), new AbortController().signal);
+  context.mock.timers.tick(13_000);
+  assert.equal(answers.length, 2);
+  answers[1]?.(new Response('', { status: 503 }));
+  await new Promise(setImmediate);
+  answers[0]?.(new Response('receipt'));
+
+  assert.equal(await call, 'receipt');
+});

@@ -89,6 +89,34 @@ public sealed class ConsoleProgramTests
     }
 
     [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_call_with_an_id_that_cannot_connect_has_an_unknown_outcome()
+    {
+        var key = Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid():N}.pem");
+        KeyFile.LoadOrCreate(key).Dispose();
+
+        var (exitCode, output, _) = await RunAsync([
+            "call",
+            "Account",
+            "a",
+            "Close",
+            "--id",
+            "a",
+            "--key",
+            key,
+            Nowhere,
+            "--json",
+        ]);
+        File.Delete(key);
+
+        var error = JsonElement.Parse(output).GetProperty("error");
+        Assert.Equal(
+            (ExitCode.NoQuorum, "outcome-unknown", true),
+            (exitCode, error.GetProperty("code").GetString(), error.GetProperty("mayHaveExecuted").GetBoolean())
+        );
+    }
+
+    [Fact]
     public void There_are_at_most_20_top_level_commands() => Assert.InRange(TestRoot.Create().Subcommands.Count, 1, 20);
 
     [Theory]

@@ -113,7 +113,7 @@ internal sealed class GrainCaller(EpochRun run, GrainWorkload grains, string nam
             return;
         if (call.MisusesId)
         {
-            RequireError("other arguments", GrainWitness.CallIdsMisused);
+            RequireError("exists, but differs", GrainWitness.CallIdsMisused);
         }
         else if (call.Id is not null && _failures.TryGetValue(call.Id, out var settled))
         {

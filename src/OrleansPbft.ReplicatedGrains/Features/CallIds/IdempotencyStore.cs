@@ -20,7 +20,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
 
     private const long MaxBytesOfUser = 16 << 20; // or of a signer
     private const long MaxFailureBytesOfUser = 1 << 20;
-    private const int QuotaPerFailureRoom = 16;
+    private const int RoomsForFailures = 16; // of keys in the quota, and at least of users in that of a key
     private const int MaxSmallResultBytes = 1 << 10;
     private const int RoomPerId = 1000; // beside the result
 
@@ -52,6 +52,17 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
 
     /// <summary>Returns the row of an id; null if the id is free.</summary>
     public SpentId? Find(string key) => FindStored(key) is { } spent && now < spent.ExpiresAt ? spent : null;
+
+    /// <summary>Keeps a key that both signs through a relay and calls directly from running one id in both ways.</summary>
+    /// <remarks>The two kinds of row have other forms and lifetimes, so neither can answer for the other.</remarks>
+    /// <exception cref="OperationRejectedException">The id has an outcome of that kind.</exception>
+    public void RequireUnused(ClientId owner, GrainCall call, bool isSigned)
+    {
+        if (Find(KeyOf(owner, call, isSigned)) is not null)
+            throw new OperationRejectedException(
+                $"This key has used the id in a {(isSigned ? "signed call through a relay" : "direct call")}. Repeat it in that way to get its outcome."
+            );
+    }
 
     /// <summary>Spends a free id.</summary>
     public void Add(string key, SpentId spent)
@@ -115,15 +126,19 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     }
 
     /// <summary>Counts a failure in the rooms of its key and its user. Returns null if one of them is used up.</summary>
-    /// <remarks>A call needs no rights to fail, so listed keys have this limit too. One user cannot use up a key's room.</remarks>
+    /// <remarks>A call needs no rights to fail, so listed keys have this limit too. A user has at most a sixteenth of it.</remarks>
     public SpentId? LimitFailure(SpentId spent, ClientId client, string? user, ProtocolOptions options)
     {
+        var maxBytes = options.MaxStateBytes / RoomsForFailures;
         // A stranger's ids have one room for all outcomes.
         var room = spent.Room ?? $"{Rooms}failed/{client}";
         var roomOfUser = user is null ? null : HashedKey($"{Rooms}failed/user/", client, user);
         return
-            state.Get<long>(room) < options.MaxStateBytes / QuotaPerFailureRoom
-            && (roomOfUser is null || state.Get<long>(roomOfUser) < MaxFailureBytesOfUser)
+            state.Get<long>(room) < maxBytes
+            && (
+                roomOfUser is null
+                || state.Get<long>(roomOfUser) < Math.Min(MaxFailureBytesOfUser, maxBytes / RoomsForFailures)
+            )
             ? spent with
             {
                 Room = room,

@@ -73,11 +73,13 @@ internal sealed class SignedCallGuard(RunningCall call, SignedCall signed) : Cal
             throw new OperationRejectedException(
                 $"The call expires in more than {SignedCall.MaxLifetimeSeconds} s. Check the signer's clock."
             );
-        if (!signed.Claims.IsRead)
-            Reserved = (
-                Key,
-                new(Context.Timestamp.Plus(Retention), Digest, default, Ids.RequireRoomOfSigner(signed.Signer))
-            );
+        if (signed.Claims.IsRead)
+            return;
+        Ids.RequireUnused(signed.Signer, Request, isSigned: false);
+        Reserved = (
+            Key,
+            new(Context.Timestamp.Plus(Retention), Digest, default, Ids.RequireRoomOfSigner(signed.Signer))
+        );
     }
 
     public override OperationResult? Begin(GrainTransaction transaction)

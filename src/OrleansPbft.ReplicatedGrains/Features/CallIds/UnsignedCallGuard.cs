@@ -21,6 +21,8 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         var complete = () => TryCompleteArguments(transaction, method!);
         if (Ids.Find(_key) is not { } spent)
         {
+            if (Request.User is null && transaction.ClientInfo is { IsRelayed: true })
+                Ids.RequireUnused(Context.Client, Request, isSigned: true);
             var room = Ids.RequireRoom(Context.Client, isListed: Call.Runner.Settings.ListedClients is not null);
             var expiry = Context.Timestamp.Plus(IdempotencyStore.LifetimeOf(Options));
             Reserved = (_key, new(expiry, CallDigest.Of(Request, method, complete), Result: default, room));
@@ -55,7 +57,8 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         var row = Reserved!.Value.Row with { Result = reason, Kind = SpentIdKind.Failed };
         if (Ids.LimitFailure(row, Context.Client, Request.User?.Name, Options) is not { } counted)
         {
-            var full = "Too many failures of this key or user are stored, so this one was not: "u8;
+            var full =
+                "This key or user has no room for another failure until older ids expire, or MaxStateMiB is raised: "u8;
             return Unsettled(Shorten((byte[])[.. full, .. reason.Span], Options.MaxResultDataBytes));
         }
 

@@ -48,6 +48,27 @@ public sealed class HttpCallRelayTests
         Assert.Equal(0, time.Armed);
     }
 
+    [Fact]
+    public async Task A_large_request_is_copied_later_and_outlasts_a_copy_that_fails()
+    {
+        var time = new ManualTime();
+        using var handler = new WaitingHandler();
+        using var http = new HttpClient(handler);
+        var relay = new HttpCallRelay(http, new("http://relay.invalid")) { Time = time };
+
+        var call = relay.SendAsync(new('t', 40_000), TestContext.Current.CancellationToken);
+        var first = await handler.NextAsync();
+        time.Advance(TimeSpan.FromSeconds(12));
+        Assert.False(handler.HasNext);
+        time.Advance(TimeSpan.FromSeconds(1));
+        (await handler.NextAsync()).Answer.SetException(new HttpRequestException());
+        time.Advance(TimeSpan.FromSeconds(13));
+        await handler.NextAsync();
+        first.Answer.SetResult("receipt");
+
+        Assert.Equal("receipt", await call.InTime());
+    }
+
     private static async Task SendAsync(string answer, long? length)
     {
         using var handler = new RefusingHandler(answer, length);
@@ -60,6 +81,8 @@ public sealed class HttpCallRelayTests
     private sealed class WaitingHandler : HttpMessageHandler
     {
         private readonly Channel<Exchange> _sent = Channel.CreateUnbounded<Exchange>();
+
+        public bool HasNext => _sent.Reader.Count > 0;
 
         public Task<Exchange> NextAsync() => _sent.Reader.ReadAsync().AsTask().InTime();
 
