@@ -49,7 +49,7 @@ internal interface IReplicaState
     /// </summary>
     bool IsViewOver { get; }
 
-    /// <summary>True while this replica suspects the view because the primary's term is over.</summary>
+    /// <summary>True while this replica suspects the view, and the primary's term is over.</summary>
     bool HasTermEnded { get; }
 
     // LeaderUpdater

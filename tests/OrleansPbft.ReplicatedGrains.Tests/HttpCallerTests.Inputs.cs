@@ -52,8 +52,10 @@ public sealed partial class HttpCallerTests
         await AnswerAsync(NoteOf("once", id: "invoice"), OK);
         await AnswerAsync(NoteOf("once", id: "invoice"), OK, (IdHeader, "invoice"));
         await AnswerAsync("POST grains/CallerEchoGrain/Note?key=once", OK, (IdHeader, "invoice"));
+        await AnswerAsync(NoteOf("once", id: @"2027\1"), OK);
+        await AnswerAsync(NoteOf("once"), OK, (IdHeader, @"2027\1"));
 
-        Assert.Single(await SeenByAsync("once"));
+        Assert.Equal(2, (await SeenByAsync("once")).Length);
     }
 
     [Fact]

@@ -45,7 +45,9 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
     public bool IsViewOver => CountGivenUp() - (HasGivenUp ? 1 : 0) >= Cluster.WeakQuorum;
 
     /// <inheritdoc cref="IReplicaState.HasTermEnded"/>
-    public bool HasTermEnded => _cause == SuspicionCause.TermEnded;
+    /// <remarks>The primary can provoke another cause, such as equivocation, so this also asks the timers.</remarks>
+    public bool HasTermEnded =>
+        _cause == SuspicionCause.TermEnded || (_cause != SuspicionCause.None && _timers.IsRotationDue(Now));
 
     public override Instant NextDue => Instant.Min(_repeatAt, _timers.NextDue(Primary, Now));
 

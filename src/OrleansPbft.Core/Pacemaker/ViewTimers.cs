@@ -158,6 +158,9 @@ internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
         && now >= _termBegan.Plus(options.PrimaryTerm * share)
         && now < _busyAt.Plus(options.PrimaryTerm);
 
+    /// <summary>Returns true after the term, its overtime and its extension.</summary>
+    public bool IsRotationDue(Instant now) => Instant.Min(now, _trialBegan) >= RotationDue && IsTermOver(now);
+
     /// <summary>Returns the time-out that has expired, if any.</summary>
     public SuspicionCause FindExpired(ReplicaId? primary, Instant now)
     {
@@ -168,7 +171,7 @@ internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
             return SuspicionCause.PrimarySilent;
         if (counted >= ProgressDue)
             return _viewsWithoutProgress == 0 ? SuspicionCause.NoProgress : SuspicionCause.NewViewOverdue;
-        return counted >= RotationDue && WasBusySince(TermEnds, now) ? SuspicionCause.TermEnded : SuspicionCause.None;
+        return IsRotationDue(now) ? SuspicionCause.TermEnded : SuspicionCause.None;
     }
 
     /// <summary>When the next time-out expires. Nothing expires unless this replica waits.</summary>

@@ -249,7 +249,8 @@ internal static class GrainsApi
             throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
         if (http.Request.Headers[CallId.Name] is [var header])
         {
-            var id = $"{HeaderUtilities.UnescapeAsQuotedString(header)}"; // the IETF's draft has quotes, and most clients none
+            // The IETF's draft has quotes, and most clients send none. Without them, a backslash is part of the id.
+            var id = HeaderUtilities.IsQuoted(header) ? $"{HeaderUtilities.UnescapeAsQuotedString(header)}" : header;
             if (call.Id is not null && call.Id != id)
                 throw new BadHttpRequestException(
                     $"The body's id differs from the header {CallId.Name}. Send only one of them."

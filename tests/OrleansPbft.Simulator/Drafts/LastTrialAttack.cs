@@ -17,6 +17,9 @@ internal sealed class LastTrialAttack(DraftCluster cluster, CallTiming timing, T
 
     private int _proposed;
 
+    /// <summary>True to equivocate while the first trial's slot is being decided, so that the backups suspect it for that.</summary>
+    public bool Equivocates { get; init; }
+
     /// <returns>How long the call has waited.</returns>
     public TimeSpan Run()
     {
@@ -39,6 +42,15 @@ internal sealed class LastTrialAttack(DraftCluster cluster, CallTiming timing, T
             cluster.Pass(Gap);
         }
 
+        if (Equivocates)
+        {
+            var later = _proposed + options.Pipeline + 1;
+            Propose(later);
+            cluster.Pass(timing.Duration);
+            ProposeAfter(TimeSpan.Zero);
+            Propose(later);
+        }
+
         while (answered is null)
         {
             DraftCluster.Require(_proposed < 100, "Censorship: a call does not end.");
@@ -51,7 +63,12 @@ internal sealed class LastTrialAttack(DraftCluster cluster, CallTiming timing, T
     private void ProposeAfter(TimeSpan wait)
     {
         cluster.Pass(wait);
+        Propose(++_proposed);
+    }
+
+    private void Propose(int slot)
+    {
         var empty = BatchEncoding.Encode(cluster.Time.Now, []);
-        cluster.Broadcast(new PrePrepare(new(Liar), new(++_proposed), empty, new(Liar)));
+        cluster.Broadcast(new PrePrepare(new(Liar), new(slot), empty, new(Liar)));
     }
 }

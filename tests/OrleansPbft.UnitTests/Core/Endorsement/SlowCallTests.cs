@@ -123,7 +123,8 @@ public sealed class SlowCallTests(ITestOutputHelper output)
     [InlineData(1, false)]
     [InlineData(9, false)]
     [InlineData(0, true)]
-    public void A_faulty_primary_gains_at_most_one_trial(int seconds, bool isRefused)
+    [InlineData(9, false, true)]
+    public void A_faulty_primary_gains_at_most_one_trial(int seconds, bool isRefused, bool equivocates = false)
     {
         var trial = isRefused ? TimeLimits.LongestJob : Seconds(seconds);
 
@@ -135,7 +136,10 @@ public sealed class SlowCallTests(ITestOutputHelper output)
         TimeSpan Attack(ulong seed, TimeSpan moment)
         {
             using var cluster = NewCluster(seed);
-            var waited = new LastTrialAttack(cluster, new(Seconds(seconds), isRefused), moment).Run();
+            var waited = new LastTrialAttack(cluster, new(Seconds(seconds), isRefused), moment)
+            {
+                Equivocates = equivocates,
+            }.Run();
             return waited - cluster.Options.ViewChangeTimeout - cluster.Options.PrimaryTerm;
         }
     }
