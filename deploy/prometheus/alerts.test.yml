@@ -273,6 +273,22 @@ tests:
         expr: *firing
         exp_samples: []
 
+  - name: One member grows quickly, and is named long before it reaches its share
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="bank"}', values: 0x10 0+2x10 }
+      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="shop"}', values: 70x21 }
+      - { series: 'pbft_state_member_quota_bytes{instance="a"}', values: 100x21 }
+    promql_expr_test:
+      - eval_time: 10m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 21m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="PbftMemberNearQuota"}', value: 1 }
+
   - name: Call ids would outgrow the quota, until their retention is lowered
     interval: 1m
     input_series:

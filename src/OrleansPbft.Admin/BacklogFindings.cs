@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.Admin;
 
 /// <summary>Reports what the grains have left undone: scheduled work, outbox requests, and grains that an index lacks.</summary>
@@ -39,9 +41,32 @@ internal static class BacklogFindings
             );
         }
 
-        foreach (var finding in OfCallIds(status))
+        foreach (var finding in OfMembers(status).Concat(OfCallIds(status)))
             yield return finding;
     }
+
+    /// <summary>Names the members that are about to use up their shares of the quota.</summary>
+    private static IEnumerable<Finding> OfMembers(StatusDocument status) =>
+        FindMedian(
+            status,
+            static health => health.Storage,
+            static state => state?.MemberBytes?.Values.DefaultIfEmpty().Max()
+        )
+            is { MemberBytes: { } members, MemberLimitBytes: { } limit }
+            ? from member in members
+            where member.Value >= limit * Doctor.QuotaWarning && IClientList.IsName(member.Key)
+            select new Finding(
+                "member-quota",
+                null,
+                $"The member {member.Key} has added {member.Value >> 20} of its {limit >> 20} MiB to the state. "
+                    + (
+                        member.Value >= limit
+                            ? "Most of its writes are refused."
+                            : "Then most of its writes will be refused."
+                    ),
+                "That member can revoke the key that grows, and call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB or MaxMemberMiB (see 'pbft docs storage')."
+            )
+            : [];
 
     /// <summary>Warns before call ids fill the state, or the room of a client without a name.</summary>
     private static IEnumerable<Finding> OfCallIds(StatusDocument status)
@@ -55,7 +80,12 @@ internal static class BacklogFindings
             yield return new(
                 "call-ids",
                 null,
-                $"At their recent rate, call ids will grow from {storage.CallIdBytes >> 20} to {storage.CallIdForecastBytes >> 20} MiB, and fill the state's quota of {storage.QuotaBytes >> 20} MiB.",
+                $"At their recent rate, call ids will grow from {storage.CallIdBytes >> 20} to {storage.CallIdForecastBytes >> 20} MiB, and fill "
+                    + (
+                        storage.MemberLimitBytes is { } share
+                            ? $"a member's share of {share >> 20} MiB."
+                            : $"the state's quota of {storage.QuotaBytes >> 20} MiB."
+                    ),
                 "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing call-ids')."
             );
         }
@@ -75,8 +105,14 @@ internal static class BacklogFindings
             );
         }
 
+        // In a federation, this assumes that the further ids are those of the largest member.
         static double? ExcessOf(StateStorageDocument? state) =>
-            (double?)state?.CallIdForecastBytes - state?.CallIdBytes + state?.SizeBytes - state?.QuotaBytes;
+            (double?)state?.CallIdForecastBytes
+            - state?.CallIdBytes
+            + (
+                (state?.MemberBytes?.Values.DefaultIfEmpty().Max() - state?.MemberLimitBytes)
+                ?? (state?.SizeBytes - state?.QuotaBytes)
+            );
     }
 
     private static WaitingWorkDocument? FindMedian(

@@ -22,7 +22,7 @@ internal sealed record Finding(string Code, int? Replica, string Cause, string R
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
-    private const double QuotaWarning = 0.8;
+    public const double QuotaWarning = 0.8;
     private const long MinFreeBytes = 64L << 20; // room for a journal segment, a restart and a state flush
     private const long AmpleFreeBytes = 10L << 30;
 

@@ -107,6 +107,16 @@ public sealed record ProtocolOptions
     public int MaxStateMiB { get; set; } = 8192;
 
     /// <summary>
+    /// In a federation, how many MiB each member may add to the state, with all keys that it names or lists. A member
+    /// at this limit finds the state full (see <c>pbft docs storage</c>).
+    /// </summary>
+    /// <value>
+    /// 0 by default, for equal shares of <see cref="MaxStateMiB"/>. With a larger limit than that, some members together
+    /// can use up the room of the others.
+    /// </value>
+    public int MaxMemberMiB { get; set; }
+
+    /// <summary>
     /// How many MiB of the ledger each replica retains (see <c>pbft docs receipts</c>). The ledger is a tamper-evident log
     /// with an entry for each recorded operation. The oldest entries beyond that size are dropped. The ledger cannot be
     /// turned on or off after the cluster was founded.
@@ -305,6 +315,7 @@ public sealed record ProtocolOptions
         Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
         Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
         Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
+        Require(MaxMemberMiB >= 0, $"MaxMemberMiB ({MaxMemberMiB}) must be 0, for equal shares, or more.");
         Require(CallIdRetentionSeconds >= 60, $"CallIdRetentionSeconds ({CallIdRetentionSeconds}) must be 60 or more.");
         Require(LedgerMiB >= 0, $"LedgerMiB ({LedgerMiB}) must be 0, for no ledger, or more.");
         Require(FormatVersion >= 1, $"FormatVersion ({FormatVersion}) must be 1 or more.");

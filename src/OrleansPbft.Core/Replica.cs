@@ -97,6 +97,9 @@ internal sealed class Replica : IReplicaState
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => _executor.StateSize;
 
+    /// <inheritdoc cref="ReplicatedState.Quota"/>
+    public MemberQuota? Quota => _executor.Quota;
+
     /// <inheritdoc cref="StateTransfer.IsDamaged"/>
     public bool IsStateDamaged => _stateTransfer.IsDamaged;
 

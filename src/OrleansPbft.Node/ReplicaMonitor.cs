@@ -209,7 +209,8 @@ internal sealed class ReplicaMonitor(
             machine.StateSize,
             machine.IsStateDamaged,
             machine.TransferProgress,
-            loop.Leader.Queued
+            loop.Leader.Queued,
+            hasChanged ? machine.Quota : _stats.Quota
         );
         if (_ledger is { Range: var range } && range.Count != _ledgerDocument?.Count)
         {
@@ -259,6 +260,11 @@ internal sealed class ReplicaMonitor(
         {
             SizeBytes = stats.StateSize,
             QuotaBytes = context.Options.MaxStateBytes,
+            MemberBytes = stats.Quota?.Members.ToDictionary(
+                static member => member,
+                stats.Quota.Growth.GetValueOrDefault
+            ),
+            MemberLimitBytes = stats.Quota?.Limit,
             CallIdBytes = _backlog?.CallIds.Bytes,
             CallIdForecastBytes = (long?)_backlog?.CallIds.ForecastAt(context.Clock.WallNow),
             ClientNearCallIdLimit = _backlog?.CallIds.ClientNearLimit?.ToString(),
@@ -325,6 +331,7 @@ internal sealed class ReplicaMonitor(
         long StateSize = 0,
         bool IsStateDamaged = false,
         (long Done, long Total)? Transfer = null,
-        int Queued = 0
+        int Queued = 0,
+        MemberQuota? Quota = null
     );
 }

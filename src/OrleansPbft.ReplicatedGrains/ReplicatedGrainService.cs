@@ -74,6 +74,8 @@ internal sealed class ReplicatedGrainService(
 
     public CallIdUsage CallIds => Feature<CallIdSweeper>().Usage;
 
+    public GrowthCounters Growth => _applier.Growth;
+
     public bool WasLastPrivileged => _applier.WasLastPrivileged;
 
     public bool Restore(StateTable state) => _applier.Restore(state);

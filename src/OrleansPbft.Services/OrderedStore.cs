@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
@@ -128,6 +129,9 @@ internal sealed class OrderedStore
     public long? Delete(ReadOnlySpan<byte> key) =>
         key.Length > Row.MaxKeyBytes || HiddenPrefixOf(key) is not null ? null : Apply(Row.Removal(key))?.Version;
 
+    /// <summary>The member that new marker rows name, to be credited for what <see cref="Purge"/> frees; null for none.</summary>
+    public string? Deleter { get; set; }
+
     /// <summary>
     /// Hides all entries with a prefix by writing one marker row. <see cref="Purge"/> deletes the entries later.
     /// </summary>
@@ -140,23 +144,25 @@ internal sealed class OrderedStore
     {
         ArgumentOutOfRangeException.ThrowIfZero(prefix.Length);
         byte[] mark = [HiddenMark, .. prefix];
-        Row.RequireFit(mark, []);
+        var deleter = Encoding.UTF8.GetBytes(Deleter ?? "");
+        Row.RequireFit(mark, deleter);
         if (HiddenPrefixOf(prefix) is not null)
             return;
         // The markers of longer prefixes are removed, so that hidden prefixes never nest. A look-up then needs to check
         // only the nearest marker that sorts before its key.
         foreach (var longer in _table.Scan(KeyRange.OfPrefix(mark)))
             Apply(Row.Removal(longer.KeySpan));
-        Apply(new(mark, Revision + 1, []));
+        Apply(new(mark, Revision + 1, deleter));
         _withoutHidden = _withoutHidden.Except(KeyRange.OfPrefix(prefix));
-        (_mayHaveHidden, MarkBytes) = (true, MarkBytes + Row.HeadBytes + mark.Length);
+        (_mayHaveHidden, MarkBytes) = (true, MarkBytes + Row.HeadBytes + mark.Length + deleter.Length);
     }
 
     /// <summary>
     /// Deletes a bounded number of hidden entries, and the same entries at every replica. Call this outside
     /// transactions.
     /// </summary>
-    public void Purge()
+    /// <param name="onFreed">Gets a marker row, and how many bytes were deleted for it.</param>
+    public void Purge(Action<Row, long>? onFreed = null)
     {
         var (before, limit) = (BytesVisited, BytesVisited + PurgeBytes);
         while (_mayHaveHidden && BytesVisited < limit)
@@ -167,6 +173,7 @@ internal sealed class OrderedStore
                 break;
             }
 
+            var size = Size;
             foreach (
                 var row in _table
                     .Scan(KeyRange.OfPrefix(mark.KeySpan[1..]))
@@ -174,6 +181,7 @@ internal sealed class OrderedStore
                     .TakeWhile((_, i) => i == 0 || BytesVisited < limit)
             )
                 _table.Apply(Row.Removal(row.KeySpan));
+            onFreed?.Invoke(mark, size - Size);
         }
 
         BytesVisited = before;

@@ -52,6 +52,9 @@ internal sealed record RowKind(
     OnRecovery Recovery = OnRecovery.Keep
 )
 {
+    /// <summary>True for rows that all members write and that are deleted together. They count for no member.</summary>
+    public bool IsCommon { get; init; }
+
     public bool Includes(string key) =>
         Prefix.EndsWith('/') ? key.StartsWith(Prefix, StringComparison.Ordinal) : key == Prefix;
 }

@@ -15,7 +15,7 @@ public sealed class StorageTests : IDisposable
 {
     private const int MiB = 1 << 20;
     private const long Second = 1_000_000;
-    private const string Refused = $"Rejected: {StateQuota.Refusal}";
+    private static readonly string Refused = $"Rejected: {StateQuota.Refusal}";
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-quota-");
     private readonly TestStorage _storage = new();

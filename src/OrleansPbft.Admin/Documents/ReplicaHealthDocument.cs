@@ -139,6 +139,15 @@ public sealed record StateStorageDocument
     /// </summary>
     public required long QuotaBytes { get; init; }
 
+    /// <summary>
+    /// How many bytes each member, and each further client in the cluster file, has added to the state with all its
+    /// keys. Null outside a federation.
+    /// </summary>
+    public IReadOnlyDictionary<string, long>? MemberBytes { get; init; }
+
+    /// <summary>From how many of <see cref="MemberBytes"/> on a member finds the state full. Null outside a federation.</summary>
+    public long? MemberLimitBytes { get; init; }
+
     /// <summary>About how many of <see cref="SizeBytes"/> are call ids and their results. Null without replicated grains.</summary>
     public long? CallIdBytes { get; init; }
 

@@ -24,6 +24,8 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
     /// <inheritdoc cref="ReplicatedState.Size"/>
     public long StateSize => state.Size;
 
+    public MemberQuota? Quota => state.Quota;
+
     /// <summary>Now, if a committed batch is ready but the scheduler has postponed it. Otherwise never.</summary>
     public override Instant NextDue =>
         NextBatch is null || Replica.RunningJob is not null || prefetcher.IsLoading(LastExecuted.Next)

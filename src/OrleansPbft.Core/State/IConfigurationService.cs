@@ -20,6 +20,9 @@ internal interface IConfigurationService
     /// </summary>
     bool HasEnded { get; }
 
+    /// <summary>Who shares the quota in this epoch; null for no shares.</summary>
+    QuotaMembers? QuotaMembers => null;
+
     /// <summary>
     /// False until the replicas of a new cluster agree on the application code that they run. No other service executes
     /// operations before that.

@@ -20,6 +20,12 @@ internal interface IReplicatedService
     /// </summary>
     bool WasLastPrivileged => true;
 
+    /// <summary>
+    /// What the current batch has added for each member, if the service counts that itself. Null to count all growth for
+    /// the member of the request's client.
+    /// </summary>
+    GrowthCounters? Growth => null;
+
     /// <summary>Returns true if the operation only runs work that earlier calls have scheduled.</summary>
     bool IsPoll(ReadOnlySpan<byte> operation) => false;
 

@@ -23,10 +23,21 @@ internal readonly record struct OperationContext(
     /// <summary>The operation's index in its request, from 0.</summary>
     public int IndexInRequest { get; init; }
 
+    /// <summary>The members' shares of the state when this batch began; null outside a federation.</summary>
+    public MemberQuota? Quota { get; init; }
+
+    /// <summary>The member for which the operation's growth counts; null for none.</summary>
+    public string? Member { get; init; }
+
     /// <summary>
-    /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began.
+    /// True if the state had reached its size limit (<see cref="ProtocolOptions.MaxStateMiB"/>) when this batch began, or
+    /// the <see cref="Member"/> had reached its own.
     /// </summary>
-    public bool IsStateFull { get; init; }
+    public bool IsStateFull
+    {
+        get => field || Quota?.IsAtLimit(Member) == true;
+        init;
+    }
 
     /// <summary>Given the context of a request's first operation, returns that of the operation at an index.</summary>
     public OperationContext At(int index) => this with { Position = Position + index, IndexInRequest = index };

@@ -33,6 +33,7 @@ internal sealed class ReplicatedState
     private readonly Dictionary<ClientId, long> _workInBatch = [];
     private readonly HashSet<RequestId> _deferred = []; // in the last batch
     private readonly RequestExecutor _executor;
+    private readonly GrowthCounters _growth = new(); // in this batch
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
     private readonly OperationRunner _reads;
@@ -73,6 +74,7 @@ internal sealed class ReplicatedState
         _clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
         _ledger = services.OfType<ILedger>().SingleOrDefault();
+        QuotaMembers = _configuration?.QuotaMembers;
         _sessions = new(options);
         // A configuration service keeps the settings in the state itself. They must not enter the digest separately
         // then, because after a change of the settings, the replicas must continue from the same digest.
@@ -124,6 +126,13 @@ internal sealed class ReplicatedState
             return size;
         }
     }
+
+    /// <summary>Who shares the quota; null outside a federation.</summary>
+    public QuotaMembers? QuotaMembers { get; init; }
+
+    /// <summary>The members' shares for the next batch; null outside a federation.</summary>
+    public MemberQuota? Quota =>
+        QuotaMembers is null ? null : new(QuotaMembers, _clients, _sessions.Growth, Size, _options);
 
     public SequenceNumber LastExecuted { get; private set; }
 
@@ -280,6 +289,12 @@ internal sealed class ReplicatedState
 
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
 
+    /// <summary>The size of the application's services, with this batch's changes. The others have limits of their own.</summary>
+    private long ApplicationSize =>
+        _services.Sum(static service =>
+            service is ILedger or IClientList or IConfigurationService ? 0 : service.State.Size
+        );
+
     private RequestAdmission Admission => new(this, _sessions, _clients);
 
     private TableBuffer EndorsedTable => _buffer.Tables[Endorsed.Index!.Value + 1];
@@ -370,6 +385,7 @@ internal sealed class ReplicatedState
         LastExecuted = sequence;
         _workInBatch.Clear();
         _deferred.Clear();
+        _growth.Clear();
         if (OptionsAt is not null)
             _ledger?.Retention = OptionsAt(sequence).LedgerBytes;
         (_weightBeforeBatch, _uncommittedWork) = (_buffer.ChangedWeight, 0);
@@ -380,7 +396,13 @@ internal sealed class ReplicatedState
             {
                 ExecuteRequests(batch, view, self, output, scheduler, ownTrial, isOwnProposal);
                 foreach (var service in _services)
+                {
                     service.EndBatch();
+                    service.Growth?.MoveTo(_growth);
+                }
+
+                if (QuotaMembers is not null)
+                    _sessions.SetGrowth(_growth.AddTo(_sessions.Growth, ApplicationSize));
                 Commit();
             }
 
@@ -533,7 +555,7 @@ internal sealed class ReplicatedState
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
         var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
-        return new(default, time, sequence, Position: 0, Seed: 0) { IsStateFull = Size >= quota };
+        return new(default, time, sequence, Position: 0, Seed: 0) { IsStateFull = Size >= quota, Quota = Quota };
     }
 
     private void ExecuteRequests(
@@ -691,9 +713,16 @@ internal sealed class ReplicatedState
             return ExecuteAsRead(request, session);
         _executor.Begin(request, _ledger);
         if (Endorsed.Includes(request))
+        {
             _executor.Apply(request, context, calls, EndorsedService.Applier, EndorsedTable);
+        }
         else
-            _executor.Run(batch, request, context);
+        {
+            var (member, size) = (context.Quota?.MemberOf(context.Client), ApplicationSize);
+            _executor.Run(batch, request, context with { Member = member });
+            _growth.Add(member, ApplicationSize - size);
+        }
+
         var results = _executor.End(out var work);
         var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
         _sessions.Record(session, reply);

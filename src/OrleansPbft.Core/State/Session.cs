@@ -111,6 +111,8 @@ internal sealed class Session(StateTable table, SessionId id, ClientId client, i
         foreach (var row in table.Scan(KeyRange.All))
         {
             var (key, number) = (row.Key, row.Version);
+            if (key.Span.SequenceEqual(SessionTable.GrowthKey))
+                continue;
             if (
                 key.Length != KeyBytes
                 || number < 1

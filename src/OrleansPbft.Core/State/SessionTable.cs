@@ -1,3 +1,6 @@
+using System.Collections.Immutable;
+using System.Text;
+
 namespace OrleansPbft.Core;
 
 /// <summary>
@@ -37,7 +40,14 @@ internal sealed class SessionTable(ProtocolOptions options)
     private (long Session, UInt128 Client) _lastReleased; // the sessions up to this one are removable
     private long _resultBytes;
 
+    /// <summary>The key of the one row that is no session's: that of <see cref="Growth"/>.</summary>
+    public static ReadOnlySpan<byte> GrowthKey => [0];
+
     public int Count => _sessions.Count;
+
+    /// <inheritdoc cref="MemberQuota.Growth"/>
+    public ImmutableSortedDictionary<string, long> Growth { get; private set; } =
+        ImmutableSortedDictionary.Create<string, long>(StringComparer.Ordinal);
 
     /// <summary>
     /// The total <see cref="Work"/> spent on removing replies and dropping results. It grows by the same amounts at
@@ -101,8 +111,37 @@ internal sealed class SessionTable(ProtocolOptions options)
                 result.Release(session);
         }
 
+        for (var row = new WireReader(rows.Get(GrowthKey)?.Value ?? default); row.Remaining > 0; )
+        {
+            if (
+                !row.TryReadByte(out var length)
+                || !row.TryReadBytes(length, out var member)
+                || !row.TryReadInt64(out var bytes)
+            )
+                return null;
+            result.Growth = result.Growth.SetItem(Encoding.UTF8.GetString(member.Span), bytes);
+        }
+
         result._lastReleased = (lastSession, lastClient);
         return result;
+    }
+
+    /// <summary>Replaces the counters. Their row is (length (u8) ‖ member ‖ bytes (i64))*.</summary>
+    public void SetGrowth(ImmutableSortedDictionary<string, long> growth)
+    {
+        if (growth == Growth)
+            return;
+        var row = new byte[growth.Keys.Sum(static member => 1 + Encoding.UTF8.GetByteCount(member) + sizeof(long))];
+        var writer = new WireWriter(row);
+        foreach (var (member, bytes) in Growth = growth)
+        {
+            var name = Encoding.UTF8.GetBytes(member);
+            writer.WriteByte((byte)name.Length);
+            writer.WriteBytes(name);
+            writer.WriteInt64(bytes);
+        }
+
+        _rows.Set(GrowthKey, row);
     }
 
     public Session? Find(RequestId id) => _sessions.GetValueOrDefault((id.Client, id.Session));

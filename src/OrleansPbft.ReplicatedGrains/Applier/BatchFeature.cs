@@ -12,6 +12,9 @@ internal abstract class BatchFeature
     /// <summary>What one feature may visit after a batch with a poll: about 400 small rows.</summary>
     protected const int SweepBytes = 512 << 10;
 
+    /// <summary>Takes what the feature writes and deletes for a member. What expires is credited to whoever has paid for it.</summary>
+    public GrowthCounters Growth { get; } = new();
+
     /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }
 

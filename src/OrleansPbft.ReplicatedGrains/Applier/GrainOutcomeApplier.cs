@@ -1,3 +1,4 @@
+using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -18,6 +19,13 @@ internal sealed class GrainOutcomeApplier(
     private const int MaxRecordedOperations = 256;
     private const int MaxChangedTopics = 100_000;
 
+    private static readonly byte[][] CommonRows =
+    [
+        .. GrainFeatures
+            .Rows.Where(static kind => kind.IsCommon)
+            .Select(static kind => Encoding.UTF8.GetBytes(kind.Prefix)),
+    ];
+
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
     private HashSet<string> _changed = [];
     private bool _hasAllChanged;
@@ -30,6 +38,9 @@ internal sealed class GrainOutcomeApplier(
     public ServiceState Values => field ??= new(store);
 
     public BatchFeature[] Features { get; } = createFeatures(new(store));
+
+    /// <inheritdoc cref="IReplicatedService.Growth"/>
+    public GrowthCounters Growth { get; } = new();
 
     /// <inheritdoc cref="OrderedStore.MayHaveHidden"/>
     public bool MayHaveHidden => store.MayHaveHidden;
@@ -58,8 +69,13 @@ internal sealed class GrainOutcomeApplier(
         if (!store.Restore(state))
             return false;
         Restores++;
+        Growth.Clear();
         foreach (var feature in Features)
+        {
+            feature.Growth.Clear();
             feature.OnRestored();
+        }
+
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
         _oldestWork = new Reminders(Values).Oldest;
@@ -73,9 +89,15 @@ internal sealed class GrainOutcomeApplier(
         store.OnWritten(changes);
         Invariant.Require(store.Revision >= revision + changes.Length, "each write of an outcome has a new revision");
         _lastCalledAt = context.Timestamp;
+        var read = OperationNotes.Read(notes);
+        if (read.Member is not null)
+            Growth.Add(
+                read.Member,
+                changes.Sum(static row => IsCommon(row.After) ? 0L : row.After.Size - row.Before.Size)
+            );
         foreach (var feature in Features)
-            feature.OnApplied(context, changes);
-        Follow(OperationNotes.Read(notes));
+            feature.OnApplied(context with { Member = read.Member }, changes);
+        Follow(read);
         if (trace is List<GrainCallTrace> calls)
             Record(context, calls);
     }
@@ -112,12 +134,21 @@ internal sealed class GrainOutcomeApplier(
     public void EndBatch()
     {
         foreach (var feature in Features)
+        {
             _batchEffects |= feature.EndBatch(_batchEffects, _lastCalledAt);
+            feature.Growth.MoveTo(Growth);
+        }
 
         // Finding the next due work takes several scans, so that is done once for the whole batch.
         if (_batchEffects.HasFlag(OperationEffects.Polled))
         {
-            store.Purge();
+            store.Purge(
+                (mark, freed) =>
+                    Growth.Add(
+                        mark.Value.IsEmpty || IsCommon(mark) ? null : Encoding.UTF8.GetString(mark.Value.Span),
+                        -freed
+                    )
+            );
             clock?.OnPolled(NextDue, hasRun: _batchEffects.HasFlag(OperationEffects.RanScheduled));
         }
         else if (_batchEffects.HasFlag(OperationEffects.Scheduled))
@@ -143,6 +174,18 @@ internal sealed class GrainOutcomeApplier(
 
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
+
+    /// <summary>True for a row of a kind that counts for no member, and for the marker that hides such rows.</summary>
+    private static bool IsCommon(Row row)
+    {
+        foreach (var prefix in CommonRows)
+        {
+            if (row.KeySpan.TrimStart(OrderedStore.HiddenMark).StartsWith(prefix))
+                return true;
+        }
+
+        return false;
+    }
 
     private void Follow(OperationNotes notes)
     {

@@ -28,9 +28,14 @@ internal enum OperationEffects : byte
 }
 
 /// <summary>What a replica must know of an operation that it applies without running it.</summary>
-/// <remarks>Encoded: effects (u8) ‖ count  ‖ topic*. An operation that has failed without writes has no bytes.</remarks>
+/// <remarks>Encoded: effects (u8) ‖ count ‖ topic* ‖ the member, if any. An operation that has failed without writes has no bytes.</remarks>
 /// <param name="Topics">The <see cref="GrainOperation.Topics"/>, which wake subscribers.</param>
-internal readonly record struct OperationNotes(OperationEffects Effects, IReadOnlyCollection<string> Topics)
+/// <param name="Member">The <see cref="OperationContext.Member"/>.</param>
+internal readonly record struct OperationNotes(
+    OperationEffects Effects,
+    IReadOnlyCollection<string> Topics,
+    string? Member = null
+)
 {
     public static OperationNotes None => new(OperationEffects.None, []);
 
@@ -42,7 +47,11 @@ internal readonly record struct OperationNotes(OperationEffects Effects, IReadOn
         var topics = new string[reader.ReadVarint()];
         for (var i = 0; i < topics.Length; i++)
             topics[i] = Encoding.UTF8.GetString(reader.ReadPrefixed().Span);
-        return new((OperationEffects)effects, topics);
+        return new(
+            (OperationEffects)effects,
+            topics,
+            reader.Remaining > 0 ? Encoding.UTF8.GetString(reader.ReadPrefixed().Span) : null
+        );
     }
 
     public void Write(ArrayBufferWriter<byte> bytes)
@@ -51,5 +60,7 @@ internal readonly record struct OperationNotes(OperationEffects Effects, IReadOn
         bytes.WriteVarint(Topics.Count);
         foreach (var topic in Topics)
             bytes.WritePrefixed(Encoding.UTF8.GetBytes(topic));
+        if (Member is not null)
+            bytes.WritePrefixed(Encoding.UTF8.GetBytes(Member));
     }
 }

@@ -22,10 +22,10 @@ internal sealed class GrainOperation(OperationContext context)
     private int? _firstIndex;
     private int _positions;
 
-    public OperationContext Context => context;
+    public OperationContext Context { get; private set; } = context;
 
     /// <summary>The deterministic random numbers, which all grains in the operation share.</summary>
-    public Random Random => field ??= new OperationRandom(context);
+    public Random Random => field ??= new OperationRandom(Context);
 
     /// <summary>
     /// Names the event logs, and the keys in them, that were appended to. Clients that wait for events under these
@@ -42,7 +42,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>True if the operation may enlarge a state that has reached its quota.</summary>
     public bool IsExemptFromQuota { get; set; }
 
-    public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[]);
+    public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[], Context.Member);
 
     /// <summary>
     /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.
@@ -61,7 +61,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// sequence numbers of a TCP connection. Different histories then have different positions.
     /// </remarks>
     public EventPosition NextPosition() =>
-        new(context.Sequence.Value, context.Position, (_firstIndex ??= FirstIndexOf(context.Seed)) + _positions++);
+        new(Context.Sequence.Value, Context.Position, (_firstIndex ??= FirstIndexOf(Context.Seed)) + _positions++);
 
     /// <summary>Derives the first <see cref="EventPosition.Index"/> of an operation.</summary>
     /// <remarks>The seed is hashed, so that subscribers cannot compute the grains' random numbers.</remarks>
@@ -73,10 +73,13 @@ internal sealed class GrainOperation(OperationContext context)
         return (int)(BinaryPrimitives.ReadUInt64LittleEndian(bytes) % FirstIndexes);
     }
 
+    /// <summary>Counts the operation's growth for a member, or for nobody.</summary>
+    public void ChargeTo(string? member) => Context = Context with { Member = member };
+
     /// <summary>Notes that a call begins; returns null if the call is not traced.</summary>
     public GrainCallTrace? Trace(GrainPath grain, string method, int depth)
     {
-        if (context.Position >= MaxTracedInBatch || Calls.Count == MaxTracedCalls)
+        if (Context.Position >= MaxTracedInBatch || Calls.Count == MaxTracedCalls)
             return null;
         Calls.Add(new(grain.Name, grain.Key, method, depth));
         return Calls[^1];

@@ -45,6 +45,9 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>The open snapshot, with the writes of the calls so far.</summary>
     public ServiceState State => field ??= new(_store, GrainMeter.ChargeLoaded);
 
+    /// <inheritdoc cref="OrderedStore.Deleter"/>
+    public void SetDeleter(string? member) => _store.Deleter = member;
+
     private BatchFeature[] BatchFeatures => field ??= GrainFeatures.ForBatches(State, classes, observer: null);
 
     public void Open(StateTable snapshot)
@@ -65,6 +68,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         TriedCall tried;
         try
         {
+            if (context.Quota is { } quota && !WorkScheduler.IsPoll(operation))
+                ordered.ChargeTo(FindNamingMember(context.Client) ?? quota.MemberOf(context.Client));
             tried =
                 WorkScheduler.IsPoll(operation) ? RunScheduled(call, ordered)
                 : SignedCall.IsToken(operation) ? RunSigned(call, operation)
@@ -225,6 +230,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             return tried with { IsIdle = tried.Changes is [] };
         }
 
+        ordered.ChargeTo(WorkOrigin.Parse(due.Origin)?.Member);
         var work = scheduler.Take(due);
         var taken = State.Save();
         var effects = ordered.Effects = Ran | work.Effects;
@@ -255,6 +261,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             return Complete(call, Done(True), (work.Path, work.Name));
         }
     }
+
+    /// <summary>The member whose domain has named a client. A relay is in the domain of its signers.</summary>
+    private string? FindNamingMember(ClientId client) =>
+        Settings.RoleAuthority is { HasDomains: true } authority
+            ? authority.Find(new ClientDirectory(State, authority).FindStored(client)?.Domain)?.Member
+            : null;
 
     /// <summary>Fits the state to the classes, before a call can write. Returns false if it fits already.</summary>
     private bool Reconcile(RunningCall call)

@@ -191,14 +191,20 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public bool IsStateFull => _operation?.Context.IsStateFull == true;
 
+    /// <inheritdoc cref="OperationContext.Member"/>
+    public string? Member => _operation?.Context.Member;
+
     // An organisation can enroll any number of keys, so a signer counts as a user of its relay.
     private WorkOrigin OwnOrigin =>
-        Relay is { } relay ? new(relay, ClientInfo?.Name) : new(Caller ?? default, User?.Name);
+        Relay is { } relay ? new(relay, ClientInfo?.Name, Member) : new(Caller ?? default, User?.Name, Member);
 
     /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
-    public static OperationRejectedException StateIsFull() =>
+    public OperationRejectedException StateIsFull() =>
         new(
-            "The state has reached its quota, so only reads and methods with [AllowWhenFull] run. Delete something with such a method, or have MaxStateMiB raised."
+            StateQuota.Describe(
+                _operation!.Context,
+                "so only reads and methods with [AllowWhenFull] run. Delete something with such a method"
+            )
         );
 
     public static OperationRejectedException CallEnded() =>
@@ -218,7 +224,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <inheritdoc cref="ICallMonitor.OnCall"/>
     public void Announce(GrainPath grain, string method)
     {
-        var (client, user) = WorkOrigin.Parse(Work?.Origin) ?? OwnOrigin;
+        var (client, user, _) = WorkOrigin.Parse(Work?.Origin) ?? OwnOrigin;
         Call?.Monitor?.OnCall(new($"{grain.Name}.{method}", grain.Key, client, user));
     }
 

@@ -75,6 +75,7 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     public T InTransaction<T>(ClientId? caller, Func<GrainTransaction, T> run)
     {
         runner.DecodedStates.BeginTransaction();
+        runner.SetDeleter(Ordered?.Context.Member); // what an upgrade removes outside a transaction is credited to nobody
         var budget = new CallBudget();
         using var scope = ExecutionScope.Enter();
         using var transaction = new GrainTransaction(Classes, State, Ordered, caller, budget, runner.Settings.Members)
@@ -99,6 +100,7 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         finally
         {
             Steps += budget.Steps;
+            runner.SetDeleter(null);
         }
     }
 }

@@ -151,7 +151,7 @@ internal sealed record Reminder(
     public override void Run(GrainTransaction transaction)
     {
         if (transaction.IsStateFull && !transaction.Classes.Resolve(Path).Class.RemindsWhenFull)
-            throw GrainTransaction.StateIsFull();
+            throw transaction.StateIsFull();
         transaction.RunCallback(sender: null, instance =>
             ((IRemindable)instance).ReceiveReminder(Name, StatusAt(transaction.Timestamp), CancellationToken.None)
         );

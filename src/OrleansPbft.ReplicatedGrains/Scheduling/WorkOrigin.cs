@@ -1,14 +1,21 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The parts of a <see cref="ScheduledWork.Origin"/>, which is stored as <c>client</c> or <c>client/user</c>.</summary>
+/// <summary>The parts of a <see cref="ScheduledWork.Origin"/>, which is stored as <c>client[@member][/user]</c>.</summary>
 /// <param name="User">Null if the client has called for itself.</param>
-internal readonly record struct WorkOrigin(ClientId Client, string? User)
+/// <param name="Member">Pays for the work's growth, also if the client is removed meanwhile. Null for nobody.</param>
+internal readonly record struct WorkOrigin(ClientId Client, string? User, string? Member)
 {
     /// <summary>Returns null if the text is missing or malformed.</summary>
     public static WorkOrigin? Parse(string? text) =>
-        text?.Split('/', 2) is { } parts && ClientId.TryParse(parts[0], out var client)
-            ? new(client, parts is [_, var user] ? user : null)
+        text?.Split('/', 2) is { } parts
+        && parts[0].Split('@', 2) is var key
+        && ClientId.TryParse(key[0], out var client)
+        && (key.Length == 1 || IClientList.IsName(key[1]))
+            ? new(client, parts.ElementAtOrDefault(1), key.ElementAtOrDefault(1))
             : null;
 
-    public override string ToString() => User is null ? $"{Client}" : $"{Client}/{User}";
+    public override string ToString() =>
+        $"{Client}{(Member is null ? "" : "@")}{Member}{(User is null ? "" : "/")}{User}";
 }

@@ -32,6 +32,7 @@ internal static class AgreedParameters
         nameof(ProtocolOptions.LedgerMiB),
         nameof(ProtocolOptions.FormatVersion),
         nameof(ProtocolOptions.CallIdRetentionSeconds),
+        nameof(ProtocolOptions.MaxMemberMiB),
     ];
 
     private static readonly Func<ProtocolOptions, int>[] Getters =

@@ -16,6 +16,14 @@ namespace OrleansPbft.Services;
 /// </remarks>
 internal sealed class ClusterConfiguration
 {
+    /// <summary>The options that may be absent, because the cluster files of old receipts lack them.</summary>
+    private static readonly Dictionary<string, int> ImpliedOptions = new()
+    {
+        [Setting.Option + nameof(ProtocolOptions.CallIdRetentionSeconds)] =
+            ProtocolOptions.DefaultCallIdRetentionSeconds,
+        [Setting.Option + nameof(ProtocolOptions.MaxMemberMiB)] = 0,
+    };
+
     /// <summary>The major version of OrleansPbft, which is one of the settings that identify a program.</summary>
     public const string ProtocolVersion = "1";
 
@@ -114,6 +122,9 @@ internal sealed class ClusterConfiguration
             .Domains.SelectMany(static domain => domain.Keys.Select(key => (Client: key, domain.Name)))
             .Concat(Clients.Select(static client => (Client: client.Key.ClientId, client.Name)))
             .DistinctBy(static permanent => permanent.Client);
+
+    /// <summary>The members and further clients, with their keys. A domain's authority belongs to the domain's member.</summary>
+    public QuotaMembers QuotaMembers => field ??= ReadQuotaMembers();
 
     /// <summary>The keys with which the members can call: those of their administrators, and of their listed silos.</summary>
     public IEnumerable<ClientId> MemberClients =>
@@ -251,14 +262,37 @@ internal sealed class ClusterConfiguration
     }
 
     private static bool IsImplied(KeyValuePair<string, string> setting) =>
-        setting.Key == Setting.CallIdRetention
-        && setting.Value == Format(ProtocolOptions.DefaultCallIdRetentionSeconds);
+        ImpliedOptions.TryGetValue(setting.Key, out var value) && setting.Value == Format(value);
 
-    /// <remarks>The retention is optional, because the cluster files of old receipts lack it.</remarks>
     private int ReadOption(string name) =>
-        name == Setting.CallIdRetention && !Settings.ContainsKey(name)
-            ? ProtocolOptions.DefaultCallIdRetentionSeconds
+        !Settings.ContainsKey(name) && ImpliedOptions.TryGetValue(name, out var implied)
+            ? implied
             : (int)Math.Min(int.MaxValue, Number(name));
+
+    private QuotaMembers ReadQuotaMembers()
+    {
+        var keys = RoleAuthority
+            .Domains.SelectMany(static domain =>
+                domain.Keys.Select(key => (Key: key, Member: domain.Member ?? domain.Name))
+            )
+            .Concat(
+                Clients.Select(client =>
+                    (
+                        Key: client.Key.ClientId,
+                        Member: Find(client.Name)?.Name ?? RoleAuthority.Find(client.Name)?.Member ?? client.Name
+                    )
+                )
+            )
+            .DistinctBy(static client => client.Key)
+            .ToImmutableDictionary(static client => client.Key, static client => client.Member);
+        return new(
+            Members
+                .Select(static member => member.Name)
+                .Concat(keys.Values)
+                .ToImmutableSortedSet(StringComparer.Ordinal),
+            keys
+        );
+    }
 
     private ProtocolOptions ReadOptions()
     {

@@ -25,6 +25,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
 
     public bool HasEnded => !State.Header.IsEmpty && new Digest(State.Header) != current.Digest;
 
+    public QuotaMembers QuotaMembers => current.QuotaMembers;
+
     public bool WasLastPrivileged { get; private set; }
 
     public bool IsProgramAgreed => !current.Program.IsEmpty;

@@ -61,7 +61,6 @@ internal static class Setting
     public const string Program = "program:";
 
     public const string FormatVersion = Option + nameof(ProtocolOptions.FormatVersion);
-    public const string CallIdRetention = Option + nameof(ProtocolOptions.CallIdRetentionSeconds);
 
     public static string AddressOf(string member) => $"member:{member}:address";
 

@@ -110,6 +110,28 @@ public sealed class DoctorTests
         AssertWarning(DoctorCommand.Describe(Status([.. replicas])), "quota", cause);
     }
 
+    [Fact]
+    public void A_member_near_its_share_of_the_quota_is_named()
+    {
+        StateStorageDocument storage = new()
+        {
+            SizeBytes = 300L << 20,
+            QuotaBytes = 1000L << 20,
+            MemberBytes = new Dictionary<string, long> { ["bank"] = 200L << 20, ["shop"] = 100L << 20 },
+            MemberLimitBytes = 250L << 20,
+        };
+        var replicas = Enumerable
+            .Range(0, 4)
+            .Select(Healthy)
+            .Select(replica => replica with { Health = replica.Health! with { Storage = storage } });
+
+        AssertWarning(
+            DoctorCommand.Describe(Status([.. replicas])),
+            "member-quota",
+            "The member bank has added 200 of its 250 MiB"
+        );
+    }
+
     [Theory]
     [InlineData(false, 0, null)]
     [InlineData(true, 0, "Replica 3 has found damage to its state, and is fetching those parts")]

@@ -15,7 +15,7 @@ public sealed class WorkOrderTests
             new Reminders(state).Add(
                 new OneWayCall("Account", $"{index}", "Receive", 1, new(1, index, 0), "Account/sender", null, [])
                 {
-                    Origin = $"{new WorkOrigin(new(client), null)}",
+                    Origin = $"{new WorkOrigin(new(client), User: null, Member: null)}",
                 }
             );
         }

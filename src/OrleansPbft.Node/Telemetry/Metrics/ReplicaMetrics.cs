@@ -251,6 +251,22 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static health =>
             health.Storage?.QuotaBytes
         );
+        Meter.CreateObservableGauge(
+            "pbft.state.member.size",
+            () =>
+                from replica in replicas()
+                from member in replica.Health.Storage?.MemberBytes ?? Enumerable.Empty<KeyValuePair<string, long>>()
+                select new Measurement<long>(
+                    member.Value,
+                    ReplicaTags[replica.Replica],
+                    new("pbft.member", member.Key)
+                ),
+            "By",
+            "What a member has added to the state, by member."
+        );
+        Gauge("pbft.state.member.quota", "By", "What each member may add to the state.", static health =>
+            health.Storage?.MemberLimitBytes
+        );
         Gauge("pbft.call_ids.size", "By", "The part of the state that call ids take.", static health =>
             health.Storage?.CallIdBytes
         );

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Deletes the expired rows of the <see cref="IdempotencyStore"/>, at the end of each batch with outcomes.</summary>
 /// <remarks>
-/// The ids of a batch share a list, and the lists are sorted by their expiry. A batch may delete twice as much as it
+/// The ids of one member in a batch share a list, and the lists are sorted by their expiry. A batch may delete twice as much as it
 /// has added, so deleting keeps up with any rate. All writes follow from the state and the agreed outcomes, so the
 /// constants are frozen like <see cref="Work"/>.
 /// </remarks>
@@ -27,7 +27,7 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
     private static readonly byte[] Ids = Encoding.UTF8.GetBytes(IdempotencyStore.Prefix);
     private static readonly byte[] Rooms = Encoding.UTF8.GetBytes(IdempotencyStore.Rooms);
 
-    private readonly List<(Instant ExpiresAt, ReadOnlyMemory<byte> Key, int Bytes)> _spent = []; // in this batch
+    private readonly List<(Instant ExpiresAt, string? Member, ReadOnlyMemory<byte> Key, int Bytes)> _spent = []; // in this batch
     private bool _hasOutcome; // in this batch
     private long _first = Instant.Never.Microseconds;
     private ClientId? _crowded;
@@ -92,7 +92,9 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
                 continue;
             var key = row.KeySpan;
             if (key.StartsWith(Ids))
-                _spent.Add((SpentId.ReadExpiry(row.Value), row.Key, row.Size + IdempotencyStore.HashBytes));
+                _spent.Add(
+                    (SpentId.ReadExpiry(row.Value), context.Member, row.Key, row.Size + IdempotencyStore.HashBytes)
+                );
             else if (key is [ServiceState.FurtherPart, .. var whole] && whole.StartsWith(Ids))
                 _spent[^1] = _spent[^1] with { Bytes = _spent[^1].Bytes + row.Size };
             else if (key.StartsWith(Rooms) && IsCrowded(StoredRecords.Decode<long>(row.Value)))
@@ -143,7 +145,7 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
     private long SaveLists(Instant now)
     {
         var added = 0L;
-        foreach (var group in _spent.GroupBy(static id => id.ExpiresAt))
+        foreach (var group in _spent.GroupBy(static id => (id.ExpiresAt, id.Member)))
         {
             var ids = group.ToArray();
             for (int start = 0, end = 0; start < ids.Length; start = end)
@@ -151,8 +153,13 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
                 long bytes = ListOverheadBytes;
                 while (end < ids.Length && bytes < PieceBytes)
                     bytes += ids[end++].Bytes;
-                SaveList(group.Key, [.. ids[start..end].Select(static id => id.Key[Ids.Length..])], bytes);
-                _usage = _usage.With(bytes, now, group.Key);
+                SaveList(
+                    group.Key.ExpiresAt,
+                    group.Key.Member,
+                    [.. ids[start..end].Select(static id => id.Key[Ids.Length..])],
+                    bytes
+                );
+                _usage = _usage.With(bytes, now, group.Key.ExpiresAt);
                 added += bytes;
             }
         }
@@ -161,20 +168,22 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
         return added;
     }
 
-    private void SaveList(Instant expiry, ReadOnlyMemory<byte>[] names, long bytes)
+    private void SaveList(Instant expiry, string? member, ReadOnlyMemory<byte>[] names, long bytes)
     {
         // Neighbouring keys share the storage's blocks.
         Array.Sort(names, static (left, right) => left.Span.SequenceCompareTo(right.Span));
         var hashes = new byte[names.Length * IdempotencyStore.HashBytes];
         for (var i = 0; i < names.Length; i++)
             Base64Url.DecodeFromUtf8(names[i].Span, hashes.AsSpan(i * IdempotencyStore.HashBytes));
+        var size = state.Size;
         state.Put(
             string.Create(
                 CultureInfo.InvariantCulture,
                 $"{Prefix}{expiry.Microseconds:D19}.{Encoding.UTF8.GetString(names[0].Span)}"
             ),
-            new ExpiryList(bytes, hashes)
+            new ExpiryList(bytes, hashes, member)
         );
+        Growth.Add(member, state.Size - size);
         FirstExpiry = Instant.Min(FirstExpiry, expiry);
     }
 
@@ -199,10 +208,12 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
         var store = new IdempotencyStore(state, now);
         foreach (var (key, list) in due)
         {
+            var size = state.Size;
             // An id that was spent again after its expiry stays, and is in a later list too.
             foreach (var id in KeysOf(list))
                 store.TryFree(id);
             state.Delete(key);
+            Growth.Add(list.Member, state.Size - size);
         }
 
         return deleted;
@@ -210,5 +221,6 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
 
     /// <param name="Bytes">The size of the ids' rows and of this list.</param>
     /// <param name="Ids">The hashes of the ids, one after the other.</param>
-    private sealed record ExpiryList(long Bytes, byte[] Ids);
+    /// <param name="Member">Has paid for the ids; null for nobody.</param>
+    private sealed record ExpiryList(long Bytes, byte[] Ids, string? Member = null);
 }

@@ -20,7 +20,7 @@ internal sealed class EventFeature : CallFeature
         [
             new(EventSegments.Prefix, OnImport.LeaveOut),
             new(EventLog.HeaderPrefix, OnImport.Rebuild, InQuota.Ignored),
-            new(EventLog.MarkerPrefix, OnImport.Rebuild),
+            new(EventLog.MarkerPrefix, OnImport.Rebuild) { IsCommon = true },
             new(EventLog.IndexPrefix, OnImport.Rebuild),
             new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion),
         ];

@@ -61,7 +61,8 @@ internal sealed class HistoryFeature : CallFeature
             caller,
             notes,
             changes,
-            Events: []
+            Events: [],
+            Member: context.Member
         );
     }
 

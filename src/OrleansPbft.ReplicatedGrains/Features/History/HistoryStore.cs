@@ -81,9 +81,10 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     }
 
     /// <summary>Deletes the oldest entries while they have expired, and returns the rest of a budget of bytes.</summary>
-    public int Expire(Instant now, int budget)
+    public int Expire(Instant now, int budget, GrowthCounters growth)
     {
-        var header = Header;
+        var (header, size) = (Header, state.Size);
+        string? member = null;
         while (
             budget > 0
             && header.First <= header.Last
@@ -91,12 +92,16 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             && ExpiryOf(oldest, header) <= now.Microseconds
         )
         {
+            member = state.Decode<StoredEntry>(oldest).Member;
             state.Delete(KeyOf(header, header.First));
+            growth.Add(member, state.Size - size);
+            size = state.Size;
             header = header with { Expired = header.First };
             budget -= Work.SeekBytes + oldest.Length;
         }
 
         state.Put(_header, Reschedule(header));
+        growth.Add(member, state.Size - size);
         return budget;
     }
 

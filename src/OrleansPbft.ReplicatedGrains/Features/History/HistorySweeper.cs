@@ -29,7 +29,7 @@ internal sealed class HistorySweeper(ServiceState state) : BatchFeature
             && FindFirst() is var (due, grain)
             && due <= now.Microseconds
         )
-            budget = new HistoryStore(state, grain).Expire(now, budget) - Work.SeekBytes;
+            budget = new HistoryStore(state, grain).Expire(now, budget, Growth) - Work.SeekBytes;
         return budget < SweepBytes ? OperationEffects.RanScheduled : OperationEffects.None;
     }
 

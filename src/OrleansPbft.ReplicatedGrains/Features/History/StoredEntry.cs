@@ -5,6 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
 /// <param name="Time">The agreed time, in microseconds.</param>
+/// <param name="Member">Has paid for the entry, and is credited when it expires; null for nobody.</param>
 [StoredAsArray]
 internal sealed record StoredEntry(
     long Time,
@@ -19,7 +20,8 @@ internal sealed record StoredEntry(
     StoredChange[] Changes,
     StoredHistoryEvent[] Events,
     string? Sender = null,
-    string[]? Reentries = null
+    string[]? Reentries = null,
+    string? Member = null
 )
 {
     /// <summary>The most JSON that the changes and events of one entry take. The rest of a result is for long keys and names.</summary>

@@ -184,6 +184,7 @@ internal sealed class OutboxStore(ServiceState state)
             throw new OperationRejectedException($"The answer has more than {maxChars} characters.");
         var answers = Normalize(transaction, request, answer);
         transaction.Ordered.IsExemptFromQuota = true; // the request was accepted earlier
+        transaction.Ordered.ChargeTo(WorkOrigin.Parse(request.Origin)?.Member); // who is credited when the callback runs
         transaction.Ordered.Effects |= OperationEffects.ChangedOutbox | OperationEffects.Scheduled;
         StopWaiting(request with { Answers = answers }, answer.Member, transaction.Timestamp);
         return true;

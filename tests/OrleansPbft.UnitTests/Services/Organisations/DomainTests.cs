@@ -86,7 +86,7 @@ public sealed class DomainTests
         var ada = IdOf("ada@north");
         _cluster.Call("north", GrainCall.AllowUsers(ada, new("north", ["teller"])));
         for (var key = 0; key < 20; key++)
-            _cluster.Submit("rival", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
+            _cluster.Submit("north", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
 
         _cluster.Call("north", GrainCall.SetRoles(ada, "ada@north", ["teller"]));
         AssertRefused("quota", "north", GrainCall.SetRoles(ada, "ada@north", ["judge", "teller"]));

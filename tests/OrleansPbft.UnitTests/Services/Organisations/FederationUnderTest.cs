@@ -21,7 +21,7 @@ internal sealed class FederationUnderTest
     public const string ImportedName = "old-north";
 
     private static readonly GrainClasses Classes = new(
-        [typeof(Wallet)],
+        [typeof(Wallet), typeof(Shelf), typeof(Diary)],
         new ServiceCollection().BuildServiceProvider()
     );
 
@@ -66,7 +66,10 @@ internal sealed class FederationUnderTest
         {
             Signer = (default, Key("a/voting")),
         };
-        _state = new(founding.Options, default, [.. application, _ledger, Configuration.Clients]);
+        _state = new(founding.Options, default, [.. application, _ledger, Configuration.Clients])
+        {
+            QuotaMembers = founding.QuotaMembers,
+        };
         Allow("north", ImportedName);
         Allow("rival", "web@rival");
     }
@@ -76,6 +79,8 @@ internal sealed class FederationUnderTest
     public ReplicatedGrainService Grains { get; }
 
     public ClientDirectory Directory => new(Grains.Values, Grains.RoleAuthority);
+
+    public ReplicatedState State => _state;
 
     public long LastEntry => _ledger.Range.Count - 1;
 
