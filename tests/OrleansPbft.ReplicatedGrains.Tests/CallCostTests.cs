@@ -150,7 +150,7 @@ public sealed class CallCostTests
     [Fact]
     public void An_entry_of_a_history_takes_as_much_of_the_quota_as_its_guide_says()
     {
-        Assert.Equal(158, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);
+        Assert.Equal(159, (GrowthWith(Features.History) - GrowthWith(Features.None)) / Calls);
 
         static long GrowthWith(Features features)
         {

@@ -1,3 +1,4 @@
+using System.Reflection;
 using System.Runtime.CompilerServices;
 using MessagePack;
 
@@ -5,7 +6,11 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Marks a record of this library that calls write so often that it has an <see cref="ArrayRecordCodec{T}"/>.</summary>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct)]
-internal sealed class StoredAsArrayAttribute : Attribute;
+internal sealed class StoredAsArrayAttribute : Attribute
+{
+    /// <summary>How many of the last fields the rows of an earlier release lack. They are then null or zero.</summary>
+    public int Optional { get; set; }
+}
 
 /// <summary>Stores the fields of a record as an array, because their names would take half of its bytes and time.</summary>
 internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
@@ -14,6 +19,8 @@ internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
         TypeMember.Of(typeof(T), static owner => owner == typeof(object)),
         codecs
     );
+
+    private readonly int _optional = typeof(T).GetCustomAttribute<StoredAsArrayAttribute>()?.Optional ?? 0;
 
     public override IEnumerable<(string Step, Codec Codec)> Children => _members.Children;
 
@@ -29,11 +36,12 @@ internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
 
     public override T ReadValue(ref ValueDecoder decoder)
     {
-        if (decoder.Next != MessagePackType.Array || decoder.Pack.ReadArrayHeader() != _members.Members.Length)
+        var count = decoder.Next == MessagePackType.Array ? decoder.Pack.ReadArrayHeader() : -1;
+        if (count > _members.Members.Length || count < _members.Members.Length - _optional)
             throw new CodecException($"must have the array {Shape}.");
         var read = _members.Access.Read;
         var value = typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
-        for (var index = 0; index < _members.Members.Length; index++)
+        for (var index = 0; index < count; index++)
             read(ref decoder, ref value, index);
         return value;
     }

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
 /// <param name="Time">The agreed time, in microseconds.</param>
 /// <param name="Member">Has paid for the entry, and is credited when it expires; null for nobody.</param>
-[StoredAsArray]
+[StoredAsArray(Optional = 1)]
 internal sealed record StoredEntry(
     long Time,
     string Cluster,
