@@ -91,7 +91,8 @@ public enum GrainData
 /// </example>
 /// <remarks>
 /// On a property with an <see cref="IndexedAttribute"/>, the data must be <see cref="GrainData.Keys"/>, and the rule
-/// allows queries of that index. With <see cref="OwnerOnly"/>, a query must fix the first part to the client's name.
+/// allows queries of that index. With <see cref="OwnerOnly"/>, a query must fix the first part to the client's name,
+/// or to an <c>@</c> and its domain.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Property, AllowMultiple = true)]
 public sealed class AllowReadAttribute(GrainData data) : Attribute
@@ -103,14 +104,14 @@ public sealed class AllowReadAttribute(GrainData data) : Attribute
     public string? Roles { get; set; }
 
     /// <summary>
-    /// True to restrict a client to the grain whose key equals the client's name. The attribute then does not allow
-    /// listing keys or watching all grains.
+    /// True to restrict a client to the grains that it owns (see <see cref="ReplicatedGrain.Owners"/>), and to the
+    /// streams whose key is its name, or an <c>@</c> and its domain. The attribute then does not allow listing keys,
+    /// watching all grains or following their changes.
     /// </summary>
     public bool OwnerOnly { get; set; }
 
-    /// <param name="owner">The name for which <see cref="OwnerOnly"/> holds; null for none.</param>
-    internal bool Allows(GrainData wanted, ClientInfo? client, string? owner) =>
+    internal bool Allows(GrainData wanted, ClientInfo? client, bool isOwner) =>
         Data.HasFlag(wanted)
         && (Roles is null || AccessRule.Split(Roles).Intersect(client?.Roles ?? []).Any())
-        && (!OwnerOnly || (owner is not null && owner == client?.Name));
+        && (!OwnerOnly || isOwner);
 }

@@ -112,8 +112,26 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <summary>Gets other replicated grains. Calls join this transaction, unless they are <c>[OneWay]</c>.</summary>
     protected IGrainFactory GrainFactory => Activation.Transaction;
 
-    /// <summary>True if earlier calls have stored anything for this grain, and always in the getter of an index.</summary>
+    /// <summary>True if earlier calls have stored anything for this grain, and always in the getter of an index or of <see cref="Owners"/>.</summary>
     protected bool Exists => Activation.Exists || Activation.Transaction.RunningGetter is not null;
+
+    /// <summary>
+    /// Who may read this grain's data under a rule with <see cref="AllowReadAttribute.OwnerOnly"/>; by default
+    /// <see cref="Key"/>. An owner is a name, such as <c>ada@bank</c>, or all names of a domain, such as <c>@bank</c>.
+    /// </summary>
+    /// <remarks>
+    /// <para>An override is evaluated and stored whenever the grain is saved, and until then the grain has no owner. It
+    /// may read only the grain's key and stored data. It may give 32 strings of up to 320 characters, of which null and
+    /// empty ones are ignored. Otherwise the call fails.</para>
+    /// <para>An owner also reads the history and the events from before it became one. Owners do not restrict who may
+    /// call a method (see <c>pbft docs authorization owners</c>).</para>
+    /// </remarks>
+    /// <example>
+    /// <code>
+    /// protected override IEnumerable&lt;string&gt; Owners =&gt; [$"@{_payerBank}", $"@{_payeeBank}"];
+    /// </code>
+    /// </example>
+    protected virtual IEnumerable<string> Owners => [Key];
 
     private GrainTransaction Transaction => Activation.UseCall().Transaction;
 
@@ -199,6 +217,8 @@ public abstract class ReplicatedGrain : IGrainBase
                 .NamesOf(Activation.Path)
                 .Select(static name => new ReminderHandle(name)),
         ]);
+
+    internal IEnumerable<string>? ListOwners() => Owners;
 
     /// <summary>Runs after the grain is activated, and after each method that is not read-only has returned.</summary>
     internal virtual void OnCallEnding() { }

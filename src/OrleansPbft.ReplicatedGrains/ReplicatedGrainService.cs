@@ -218,7 +218,12 @@ internal sealed class ReplicatedGrainService(
     private T Feature<T>() => _applier.Features.OfType<T>().Single();
 
     private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
-        grain.AllowsRead(GrainData.History, new ClientDirectory(Values, RoleAuthority).Find(reader), key);
+        new OwnerStore(Values, classes).AllowsRead(
+            grain,
+            GrainData.History,
+            new ClientDirectory(Values, RoleAuthority).Find(reader),
+            key
+        );
 
     private GrainSettings GetSettings() =>
         new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);

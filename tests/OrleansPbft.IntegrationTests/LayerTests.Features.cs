@@ -23,6 +23,7 @@ public sealed partial class LayerTests
         ("Streams", "Events"),
         ("Feed", "Events Schemas"),
         ("History", "Events Outbox Streams"),
+        ("Owners", "History"),
     ];
 
     [Fact]
@@ -60,7 +61,7 @@ public sealed partial class LayerTests
             // What a class declares.
             "Classes/GrainCallbacks.cs: Outbox",
             "Classes/GrainClass.cs: History Indexes Schemas",
-            "Classes/GrainClassCheck.cs: History",
+            "Classes/GrainClassCheck.cs: History Indexes",
             "Classes/GrainClasses.cs: Indexes",
             "Classes/KnownTypes.cs: Events",
             // Streams and observers are values, and Orleans' own API returns them.

@@ -109,6 +109,9 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         await ExpectAsync($"{Find}&before=two", Ada, BadRequest, "Int32");
         await ExpectAsync($"{Find}&local=true", Ada, BadRequest, "only for the operator");
         await ExpectAsync(Find, Eve, Forbidden, "may not query");
+        await ExpectAsync("GET grains/CallerEchoGrain/indexes/Notes?value=@bank", Eve, OK, "[]");
+        await ExpectAsync("GET grains/CallerEchoGrain/history?key=@bank", Eve, OK, "[]");
+        await ExpectAsync("GET grains/CallerEchoGrain/history?key=@rival", Eve, Forbidden, "must be an owner");
         await ExpectAsync(Find, user: null, Forbidden, "may not query");
         await ExpectAsync($"{Find}&local=true", user: null, OK, AdaName);
         await ExpectAsync(Find, user: null, Forbidden, "The client silo (");

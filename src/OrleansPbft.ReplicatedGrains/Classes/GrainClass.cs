@@ -62,6 +62,11 @@ internal sealed class GrainClass
         foreach (var entry in Methods)
             _byName.TryAdd(entry.Method.Signature, entry);
         Indexes = GrainIndex.AllOf(this);
+        // An override with a narrower type is a new slot, so the base definition would not identify it.
+        OwnersGetter = AncestorsOf(type)
+            .Where(static ancestor => !IsOurs(ancestor))
+            .Select(static ancestor => ancestor.GetMethod("get_Owners", TypeMember.Own, []))
+            .FirstOrDefault(static getter => getter is { IsVirtual: true, IsFamily: true });
         History = type.GetCustomAttribute<KeepHistoryAttribute>(inherit: true);
         Callbacks = new(type);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
@@ -118,6 +123,18 @@ internal sealed class GrainClass
 
     /// <summary>The indexes, sorted by name.</summary>
     public GrainIndex[] Indexes { get; }
+
+    /// <summary>The class's override of <see cref="ReplicatedGrain.Owners"/>; null if it has none.</summary>
+    public MethodInfo? OwnersGetter { get; }
+
+    public bool NamesOwners => OwnersGetter is not null;
+
+    /// <summary>True if a deleted grain leaves a history, or events or calls that its owners may read.</summary>
+    public bool HasPast =>
+        History is not null
+        || Array.Exists(_readers, static rule =>
+            rule.OwnerOnly && (rule.Data & (GrainData.History | GrainData.Events)) != 0
+        );
 
     /// <summary>True if the class has its own <c>OnActivateAsync</c>.</summary>
     public bool HasActivation { get; }
@@ -200,9 +217,9 @@ internal sealed class GrainClass
     /// True if an <see cref="AllowReadAttribute"/> of the class lets the client read this kind of data.
     /// </summary>
     /// <param name="client">The client's name and roles; null if the client has no name.</param>
-    /// <param name="key">The grain's key in its canonical form; null for all grains.</param>
-    public bool AllowsRead(GrainData data, ClientInfo? client, string? key) =>
-        _readers.Any(rule => rule.Allows(data, client, key));
+    /// <param name="isOwner">True if the client owns the data. For a grain, ask the <see cref="OwnerStore"/>.</param>
+    public bool AllowsRead(GrainData data, ClientInfo? client, bool isOwner) =>
+        _readers.Any(rule => rule.Allows(data, client, isOwner));
 
     /// <summary>
     /// True if <see cref="AllowSubscribersAttribute"/> lets another grain class receive the stream items that this
@@ -217,7 +234,7 @@ internal sealed class GrainClass
     /// <param name="key">The grain's key; null for all grains.</param>
     /// <param name="reader">See <see cref="GrainTransaction.DescribeReader"/>.</param>
     public string DescribeRefusal(GrainData data, string? key, string reader) =>
-        $"{reader} may not read the {data} of {Name}{(key is null ? "" : $"/{key}")}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the reader's name must be the key.";
+        $"{reader} may not read the {data} of {Name}{(key is null ? "" : $"/{key}")}. That needs [AllowRead(GrainData.{data})] on its class, and one of the roles that it names. With OwnerOnly, the reader must be an owner (see 'pbft docs authorization owners').";
 
     public static IEnumerable<Type> AncestorsOf(Type? type)
     {

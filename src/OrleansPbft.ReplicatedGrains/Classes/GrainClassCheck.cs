@@ -139,6 +139,9 @@ internal static class GrainClassCheck
                 ),
             .. AccessRule.FindProblems(grain.Type),
             .. grain.Indexes.Select(static index => index.FindProblem() is { } problem ? $"{index} {problem}" : null),
+            grain.OwnersGetter is { } getter && new GetterCode(grain, getter).Problem is { } unstored
+                ? $"{grain.Name}.Owners {unstored}"
+                : null,
             .. Duplicates(grain.Indexes.Select(static index => index.Name))
                 .Select(name => $"{grain.Name} has two indexes {name}. Rename one of the properties."),
             .. Duplicates(grain.Methods.Select(static entry => entry.Method.Name))

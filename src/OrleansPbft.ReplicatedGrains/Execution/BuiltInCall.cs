@@ -94,7 +94,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         RequireReadable(Class, data, hasKey ? Path.Key : null);
 
     public GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
-        transaction.Caller is not { } caller || grain.AllowsRead(data, transaction.CallerInfo, key)
+        transaction.Caller is not { } caller || transaction.Owners.AllowsRead(grain, data, transaction.CallerInfo, key)
             ? grain
             : throw new UnauthorizedAccessException(
                 grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))

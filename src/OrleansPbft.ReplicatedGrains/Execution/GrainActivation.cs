@@ -1,3 +1,5 @@
+using OrleansPbft.Core;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
@@ -63,6 +65,8 @@ internal sealed class GrainActivation
     public string[]? Reentries { get; set; }
 
     public bool IsDeleted => _isDeleted;
+
+    public bool HasErasedHistory { get; set; }
 
     /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
     public bool Exists { get; }
@@ -214,6 +218,39 @@ internal sealed class GrainActivation
         }
 
         return (!HasFields || fields.Matches(Instance, StateName)) && !loaded.Any(static value => value.HasChanged());
+    }
+
+    /// <summary>Runs a getter whose value must follow from the grain's key and stored data.</summary>
+    /// <param name="name">Follows "The getter of" in errors.</param>
+    /// <exception cref="OperationRejectedException">The getter has failed, or has used more than its grain.</exception>
+    public T RunGetter<T>(string name, Func<T> getter)
+    {
+        var (reads, defaults) = (Transaction.EnvironmentReads, Transaction.EnvironmentDefaults);
+        T value;
+        Transaction.RunningGetter = name;
+        try
+        {
+            value = getter();
+            // Loading a state may run initializers, which may read the time.
+            if (Transaction.EnvironmentReads != reads && Transaction.EnvironmentDefaults == defaults)
+                Transaction.RequireNoGetter();
+        }
+        // The message may differ between replicas, or show the state to a caller who may not read it.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            throw GrainMeter.Current?.Failure
+                ?? new OperationRejectedException(
+                    $"The getter of {name} throws {failure.GetType().Name} for {Path}. Let it return null for a grain that has no value.",
+                    failure
+                );
+        }
+        finally
+        {
+            Transaction.RunningGetter = null;
+        }
+
+        GrainMeter.Charge(GrainPrices.StepsPerLookup); // also throws if the getter has caught its refusal
+        return value;
     }
 
     /// <summary>Writes the grain to the replicated state.</summary>

@@ -111,6 +111,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
+    public OwnerStore Owners => new(State, Classes);
+
     public MemberKeys Members { get; }
 
     /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
@@ -171,8 +173,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// </summary>
     public int EnvironmentDefaults { get; private set; }
 
-    /// <summary>The index whose getter runs; null for none.</summary>
-    public object? RunningGetter { get; set; }
+    /// <summary>Names the getter that <see cref="GrainActivation.RunGetter"/> runs; null for none.</summary>
+    public string? RunningGetter { get; set; }
 
     /// <inheritdoc cref="CallStack.Unsaved"/>
     public IEnumerable<GrainActivation> UnsavedGrains => _calls.Unsaved;
@@ -342,12 +344,12 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             );
     }
 
-    /// <summary>Stops the call if the getter of an index runs. Its value must follow from its grain's stored data.</summary>
+    /// <summary>Stops the call if the getter of an index or of owners runs. Its value must follow from its grain's stored data.</summary>
     public void RequireNoGetter()
     {
-        if (RunningGetter is { } index && IsOpen)
+        if (RunningGetter is { } name && IsOpen)
             throw Budget.Abort(
-                $"The getter of the index {index} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
+                $"The getter of {name} may only read its grain's key and stored data. It cannot use the time, random values, the caller or other grains, or change anything. Store such a value in a field."
             );
     }
 

@@ -14,7 +14,10 @@ internal static class GrainFeatures
     ];
 
     /// <summary>Creates the halves that run before ordering. Their order is that of their writes in an outcome.</summary>
-    /// <remarks>Streams and the feed answer for their logs before events do. The feed begins before a schema invalidates it.</remarks>
+    /// <remarks>
+    /// Streams and the feed answer for their logs before events do. The feed begins before a schema invalidates it. Owners
+    /// see a history before it gets the call's entry.
+    /// </remarks>
     public static CallFeature[] ForCalls() =>
         [
             new IndexFeature(),
@@ -23,6 +26,7 @@ internal static class GrainFeatures
             new FeedFeature(),
             new EventFeature(),
             new SchemaFeature(),
+            new OwnerFeature(),
             new HistoryFeature(),
             new CallIdFeature(),
         ];

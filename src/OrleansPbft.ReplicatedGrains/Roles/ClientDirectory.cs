@@ -27,11 +27,12 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
     public const string Former = "~former/";
 
+    public const int MaxUserChars = 320;
+
     private const string FormerKey = Former + "key/";
     private const string FormerName = Former + "name/";
     private const string ByName = "~client-name/";
     private const int MaxRoles = 32;
-    private const int MaxUserChars = 320;
     private const int PageBytes = 8 << 10; // of stored rows, so that a page stays within the size limit of a reply
 
     public static RowKind[] Rows =>

@@ -7,19 +7,21 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Writes and reads the histories of grains (ADR 0078).</summary>
 internal sealed class HistoryFeature : CallFeature
 {
+    private const string PeriodsKey = "~history-classes";
+
     private static readonly (HistoryParts Part, GrainData Right)[] Rights =
     [
         (HistoryParts.Values, GrainData.State),
         (HistoryParts.Events, GrainData.Events),
     ];
 
-    private HistoryPeriods? _periods;
+    private ClassPeriods? _periods;
     private (GrainTransaction? Transaction, long Bytes) _written; // by entries, including those that were rolled back
 
     public override RowKind[] Rows =>
         [
             new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
-            new(HistoryPeriods.Key, OnImport.Copy),
+            new(PeriodsKey, OnImport.Copy),
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
         ];
 
@@ -75,11 +77,12 @@ internal sealed class HistoryFeature : CallFeature
         transaction.Ordered.Effects |= OperationEffects.Scheduled;
         var hadEntries = new HistoryStore(transaction.State, grain.Path).Erase();
         new EventLog(transaction.State, grain.Path.Name).Erase(grain.Path.Key);
+        grain.HasErasedHistory = true;
         grain.GetComponent<HistoryRecorder>()?.OnErased(hadEntries);
     }
 
     public int PeriodOf(GrainTransaction transaction, GrainClass grain) =>
-        (_periods ??= new(transaction.State, transaction.Classes)).Of(grain);
+        (_periods ??= ReadPeriods(transaction.State, transaction.Classes)).Of(grain);
 
     /// <summary>Charges for the bytes of an entry, once the entries of its transaction exceed what is free.</summary>
     public void Charge(GrainTransaction transaction, long bytes)
@@ -89,7 +92,7 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override void Reconcile(RunningCall call) => new HistoryPeriods(call.State, call.Classes).Save(call.State);
+    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes).Save(call.State);
 
     public override void OnLoaded(GrainActivation grain)
     {
@@ -111,12 +114,15 @@ internal sealed class HistoryFeature : CallFeature
 
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
-        if (key == HistoryPeriods.Key)
-            new HistoryPeriods(check.State, check.Classes).Save(check.State);
+        if (key == PeriodsKey)
+            ReadPeriods(check.State, check.Classes).Save(check.State);
         return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
             ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(key)
             : null;
     }
+
+    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes) =>
+        new(state, PeriodsKey, classes, static grain => grain.History is not null);
 
     /// <summary>Reads a page, with the parts that the caller may see.</summary>
     private GrainHistoryPage Read(BuiltInCall call)
@@ -129,7 +135,7 @@ internal sealed class HistoryFeature : CallFeature
             if (
                 parts.HasFlag(part)
                 && transaction.Caller is { } caller
-                && !grain.AllowsRead(right, transaction.CallerInfo, path.Key)
+                && !transaction.Owners.AllowsRead(grain, right, transaction.CallerInfo, path.Key, isInHistory: true)
             )
                 parts &= query.Parts is null
                     ? ~part

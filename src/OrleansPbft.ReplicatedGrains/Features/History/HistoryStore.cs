@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Last">The number of the newest entry.</param>
 /// <param name="Erased">See <see cref="GrainHistoryPage.ErasedThrough"/>.</param>
 /// <param name="Expired">See <see cref="GrainHistoryPage.ExpiredThrough"/>.</param>
-/// <param name="Period">The class's period (<see cref="HistoryPeriods"/>) at the newest entry.</param>
+/// <param name="Period">The class's period (<see cref="ClassPeriods"/>) at the newest entry.</param>
 /// <param name="Days">The <see cref="KeepHistoryAttribute.Days"/> at the newest entry.</param>
 /// <param name="Due">When the <see cref="HistorySweeper"/> will expire entries, in microseconds; 0 for never.</param>
 [StoredAsArray]

@@ -26,8 +26,8 @@ internal sealed class GetterCode
             Read(_methods.GetAt(next).Key);
     }
 
-    /// <summary>A field that the code reads, and that is not stored with its grain or object; null for none.</summary>
-    public FieldInfo? UnstoredField { get; private set; }
+    /// <summary>Names a field that the code reads, and that is not stored with its grain or object; null for none.</summary>
+    public string? Problem { get; private set; }
 
     public override string ToString() => _text.ToString();
 
@@ -89,7 +89,8 @@ internal sealed class GetterCode
         if (field.IsStatic && IsFollowed(owner) && owner.TypeInitializer is { } initializer)
             Follow(initializer);
         if (isRead && field.IsDefined(typeof(NonSerializedAttribute)))
-            UnstoredField ??= field;
+            Problem ??=
+                $"uses {field.Name.TrimStart('<').Split('>')[0]} of {TypeNames.Describe(owner)}, which is not stored. Compute the value from stored data.";
     }
 
     private void AddCall(MethodBase method)

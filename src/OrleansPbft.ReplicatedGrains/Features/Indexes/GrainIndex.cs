@@ -4,7 +4,6 @@ using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Text;
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -72,6 +71,8 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
         }
     }
 
+    private string GetterName => field ??= $"the index {this}";
+
     private GetterCode Code => field ??= new(grain, property.GetMethod!);
 
     private Action<ReplicatedGrain, object?[]> GetParts => field ??= Compile();
@@ -104,47 +105,27 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
         if (_readers.Any(static rule => rule.Data != GrainData.Keys))
             return "is an index, which returns keys. Write [AllowRead(GrainData.Keys)] on it.";
         if (_readers.Any(static rule => rule.OwnerOnly) && Layout.Parts[0].Codec.Type != typeof(string))
-            return "has OwnerOnly, so its first part must be a string with the owner's name.";
-        return Code.UnstoredField is { } unstored
-            ? $"uses {unstored.Name.TrimStart('<').Split('>')[0]} of {TypeNames.Describe(unstored.DeclaringType!)}, which is not stored. Compute the value from stored data."
-            : null;
+            return "has OwnerOnly, so its first part must be a string that names the owner.";
+        return Code.Problem;
     }
 
     /// <param name="owner">The first part, if the query fixes it; otherwise null.</param>
     public bool AllowsQuery(ClientInfo? client, string? owner) =>
-        (grain.AllowsRead(GrainData.Keys, client, key: null) && grain.AllowsRead(GrainData.State, client, key: null))
-        || _readers.Any(rule => rule.Allows(GrainData.Keys, client, owner));
+        (
+            grain.AllowsRead(GrainData.Keys, client, isOwner: false)
+            && grain.AllowsRead(GrainData.State, client, isOwner: false)
+        ) || _readers.Any(rule => rule.Allows(GrainData.Keys, client, OwnerStore.Matches(owner, client)));
 
     /// <summary>Runs the getter. Returns null if the value or a part is null.</summary>
-    /// <exception cref="OperationRejectedException">The getter has failed, or has used more than its grain.</exception>
+    /// <inheritdoc cref="GrainActivation.RunGetter" path="/exception"/>
     public string? TermOf(GrainActivation activation)
     {
-        var transaction = activation.Transaction;
-        var (reads, defaults) = (transaction.EnvironmentReads, transaction.EnvironmentDefaults);
-        var parts = new object?[Layout.Parts.Length];
-        transaction.RunningGetter = this;
-        try
+        var parts = activation.RunGetter(GetterName, () =>
         {
-            GetParts(activation.Instance, parts);
-            // Loading a state may run initializers, which may read the time.
-            if (transaction.EnvironmentReads != reads && transaction.EnvironmentDefaults == defaults)
-                transaction.RequireNoGetter();
-        }
-        // The message may differ between replicas, or show the state to a caller who may not read it.
-        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
-        {
-            throw GrainMeter.Current?.Failure
-                ?? new OperationRejectedException(
-                    $"The getter of the index {this} throws {failure.GetType().Name} for {activation.Path}. Let it return null for a grain that has no value.",
-                    failure
-                );
-        }
-        finally
-        {
-            transaction.RunningGetter = null;
-        }
-
-        GrainMeter.Charge(GrainPrices.StepsPerLookup); // also throws if the getter has caught its refusal
+            var found = new object?[Layout.Parts.Length];
+            GetParts(activation.Instance, found);
+            return found;
+        });
         return Array.Exists(parts, static part => part is null) ? null : string.Concat(Array.ConvertAll(parts, Encode));
     }
 

@@ -61,7 +61,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         grain.GetIndex(name) is var index && MayQuery(index, owner)
             ? index
             : throw new UnauthorizedAccessException(
-                $"{transaction.DescribeReader(reader!.Value)} may not query {index} in this range. That needs [AllowRead(GrainData.Keys | GrainData.State)] on the class or [AllowRead(GrainData.Keys)] on the index, and one of the roles that it names. With OwnerOnly on the index, the first value must be the reader's name."
+                $"{transaction.DescribeReader(reader!.Value)} may not query {index} in this range. That needs [AllowRead(GrainData.Keys | GrainData.State)] on the class or [AllowRead(GrainData.Keys)] on the index, and one of the roles that it names. With OwnerOnly on the index, the first value must be the reader's name, or an @ and its domain."
             );
 
     private IndexStatus RequireReady(GrainIndex index)

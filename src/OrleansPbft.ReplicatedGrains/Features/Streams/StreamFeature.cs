@@ -60,7 +60,11 @@ internal sealed class StreamFeature : CallFeature
                 || transaction.Caller is null
                 || transaction
                     .Classes.Find(published.Publisher)
-                    ?.AllowsRead(GrainData.Events, transaction.CallerInfo, key) == true
+                    ?.AllowsRead(
+                        GrainData.Events,
+                        transaction.CallerInfo,
+                        OwnerStore.Matches(key, transaction.CallerInfo)
+                    ) == true
             )
             .ToArray();
         if (readable.Length == page.Events.Count)

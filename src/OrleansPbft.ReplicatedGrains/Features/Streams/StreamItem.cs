@@ -90,7 +90,7 @@ internal sealed record StreamItem(
         var reader = transaction.Readmit(subscription.Caller) is var (client, user)
             ? user ?? transaction.Clients.Find(client)
             : null;
-        return publisher?.AllowsRead(GrainData.Events, reader, stream.Key) == true
+        return publisher?.AllowsRead(GrainData.Events, reader, OwnerStore.Matches(stream.Key, reader)) == true
             ? null
             : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
     }

@@ -1,0 +1,436 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+using OrleansPbft.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests.Owners;
+
+/// <summary>Tests "Owners" in docs/reference/grain-calls.md.</summary>
+public sealed class OwnerTests
+{
+    private const string Ada = "ada@north";
+    private const string Bob = "bob@south";
+    private const string Eve = "eve@rival";
+    private const string Present = "exists state entries";
+    private const string All = $"{Present} history values events latest wait";
+
+    private ReplicatedGrainTester _tester = new(typeof(OwnedDeal));
+
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
+    private IDeal Deal => _tester.GetGrain<IDeal>("d");
+
+    [Theory]
+    [InlineData(Ada, All)]
+    [InlineData(Bob, All)]
+    [InlineData("amy@north", "")]
+    [InlineData("ada@rival", "")]
+    [InlineData("bob@south.org", "")]
+    [InlineData("bob@deep-south", "")]
+    [InlineData("south", "")]
+    [InlineData("d", "")]
+    public async Task A_grain_is_read_by_the_names_and_domains_that_it_has_named(string reader, string expected)
+    {
+        await Deal.Share(Ada, "@south", "", "@", null!);
+
+        Assert.Equal(expected, await ReadableByAsync(reader));
+    }
+
+    [Fact]
+    public async Task A_client_without_a_name_owns_nothing()
+    {
+        await Deal.Share("", "@", null!, $"{_tester.Client}");
+
+        Assert.Equal("", await ReadableAsync(_tester));
+    }
+
+    [Fact]
+    public async Task A_user_reads_as_the_user_and_not_as_its_server_or_relay()
+    {
+        var (signer, stranger) = (_tester.EnrollUser(Ada), _tester.EnrollUser("amy@north"));
+        _tester.SignInAs("web@south");
+        _tester.AllowUsers(new("south", []));
+        var user = _tester.ForUser(UserTests.User("ada@north"), "south");
+
+        await Deal.Share(Ada, "relay@north", "web@south");
+        Assert.NotNull(await signer.GetStateAsync<IDeal>("d", Cancelled));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => stranger.GetStateAsync<IDeal>("d", Cancelled));
+        Assert.Equal("", await ReadableAsync(user));
+
+        await Deal.Share("@north");
+        Assert.NotNull(await stranger.GetStateAsync<IDeal>("d", Cancelled));
+        Assert.Equal("", await ReadableAsync(user));
+
+        await Deal.Share("@south");
+        Assert.Equal(All, await ReadableAsync(user));
+    }
+
+    [Theory]
+    [InlineData(null, false)]
+    [InlineData("south", false)]
+    [InlineData("north", true)]
+    public void An_imported_name_without_a_domain_belongs_only_to_the_domain_of_its_import(string? domain, bool isOwner)
+    {
+        var clients = new ClientDirectory(new(new OrderedStore()), authority: []);
+        ClientId client = new(7);
+        _ = clients.Import(new($"{client}", "north", []) { Domain = domain }, defaultDomain: null);
+
+        Assert.Equal(isOwner, OwnerStore.Matches("@north", clients.Find(client)));
+        Assert.False(OwnerStore.Matches("@", clients.Find(client)));
+    }
+
+    [Fact]
+    public async Task An_owner_reads_nothing_that_spans_grains()
+    {
+        await Deal.Share(Ada);
+        _tester.SignInAs(Ada);
+
+        foreach (
+            var call in new[]
+            {
+                GrainCall.ListKeys("Deal", after: null, limit: 1),
+                GrainCall.ReadEvents("Deal", key: null, after: null),
+                GrainCall.ScanValues(["Deal/$fields"], seen: null, after: ""),
+                GrainCall.ReadChanges(["Deal/$fields"], seen: null, after: null),
+                GrainCall.ReadValue("Deal/$fields", seen: null, "Deal/d", offset: 0, digest: null),
+                GrainCall.FindKeys("Deal", "First", RangeQuery.All, after: null, limit: 1),
+            }
+        )
+            Assert.False(await IsAllowedAsync(_tester, call), call.Call);
+    }
+
+    [Fact]
+    public async Task A_class_that_names_no_owners_stores_none_and_its_key_may_be_a_domain()
+    {
+        _tester = new(typeof(KeyedDeal));
+
+        await _tester.GetGrain<IDeal>("@north").Share(Eve);
+
+        Assert.Equal(All, await ReadableByAsync(Ada, "@north"));
+        Assert.Equal("", await ReadableByAsync(Eve, "@north"));
+        Assert.DoesNotContain("~owner", _tester.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_index_and_a_stream_belong_to_the_domain_in_their_first_part_or_key()
+    {
+        await Deal.Share("@north", Eve);
+        _tester.SignInAs(Ada);
+        await _tester.GetGrain<IDeal>("of-ada").Follow("@north");
+        _tester.SignInAs(Eve); // she owns the publisher, but not the stream
+        await _tester.GetGrain<IDeal>("of-eve").Follow("@north");
+        await Deal.Announce("@north");
+        var items = GrainCall.ReadEvents(new StreamPath("news", "@north").Log, "@north", after: null);
+
+        Assert.Throws<PbftOperationException>(_tester.RunReminders);
+        Assert.Equal(0, await _tester.GetGrain<IDeal>("of-eve").CountItems());
+        Assert.False(await IsAllowedAsync(_tester, items));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => FindAsync(ValueRange.Of("@north")));
+        _tester.SignInAs(Ada);
+        Assert.Equal(1, await _tester.GetGrain<IDeal>("of-ada").CountItems());
+        Assert.True(await IsAllowedAsync(_tester, items));
+        Assert.Equal(["d"], (await FindAsync(ValueRange.Of("@north"))).Keys);
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => FindAsync(ValueRange.All.StartingWith("@north")));
+
+        Task<IndexPage> FindAsync(ValueRange range) =>
+            _tester.FindKeysAsync<IDeal>("First", range, cancellationToken: Cancelled);
+    }
+
+    [Fact]
+    public void The_ledger_shows_a_call_to_the_current_owners_of_its_grain()
+    {
+        var grains = new ExecutedGrains(typeof(OwnedDeal));
+        ClientId ada = new(7),
+            bob = new(8);
+        grains.Call(GrainCall.SetRoles($"{ada}", Ada, []));
+        grains.Call(GrainCall.SetRoles($"{bob}", Bob, []));
+        var first = Share("@north");
+
+        grains.Call(first);
+        Assert.Equal((true, false), (IsShown(ada), IsShown(bob)));
+        grains.Call(Share(Bob));
+        Assert.Equal((false, true), (IsShown(ada), IsShown(bob)));
+        grains.Call(Call(nameof(IDeal.Close), false));
+        Assert.Equal((false, true), (IsShown(ada), IsShown(bob)));
+        grains.Call(first);
+        Assert.Equal((false, false), (IsShown(ada), IsShown(bob)));
+
+        bool IsShown(ClientId reader) => ((ILedgerAccess)grains.Service).MayRead(reader, first.Encode());
+        static GrainCall Share(string party) => Call(nameof(IDeal.Share), new[] { party });
+        static GrainCall Call(string method, object argument) =>
+            ExecutedGrains.CallOf<IDeal>(method, argument) with
+            {
+                Grain = "Deal",
+            };
+    }
+
+    [Fact]
+    public async Task A_former_owner_reads_nothing_and_a_new_owner_reads_the_whole_history()
+    {
+        await Deal.Share(Ada);
+        await Deal.Share(Bob);
+
+        Assert.Equal("", await ReadableByAsync(Ada));
+        Assert.Equal(All, await ReadableByAsync(Bob));
+        Assert.Equal(2, (await _tester.GetHistoryAsync<IDeal>("d", cancellationToken: Cancelled)).Entries.Count);
+    }
+
+    [Fact]
+    public async Task A_subscription_fails_without_the_event_of_the_call_that_ends_its_ownership()
+    {
+        await Deal.Share(Ada);
+        _tester.SignInAs(Ada);
+        await using var events = _tester
+            .WatchAsync<IDeal>("d", cancellationToken: Cancelled)
+            .GetAsyncEnumerator(Cancelled);
+        Assert.True(await events.MoveNextAsync());
+        var next = events.MoveNextAsync().AsTask();
+
+        await Deal.Share(Bob);
+
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => next.WaitAsync(SafetyNet.Limit, Cancelled));
+    }
+
+    [Fact]
+    public async Task A_grain_that_does_not_exist_has_no_owner_and_its_refusal_does_not_say_so()
+    {
+        Assert.Equal("", await ReadableByAsync(Eve, key: Eve));
+        var before = await RefusalAsync();
+
+        await _tester.GetGrain<IDeal>(Eve).Share(Ada);
+
+        Assert.Equal(before, await RefusalAsync());
+
+        async Task<string> RefusalAsync() =>
+            (
+                await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+                    _tester.GetStateAsync<IDeal>(Eve, Cancelled)
+                )
+            ).Message;
+    }
+
+    [Fact]
+    public async Task A_deleted_grain_keeps_its_owners_and_whoever_makes_it_again_cannot_read_its_past()
+    {
+        await Deal.Share(Ada, Bob);
+        await Deal.Close();
+        Assert.Equal(All, await ReadableByAsync(Ada));
+
+        await Deal.Share();
+        await Deal.Share(Eve, Ada);
+        Assert.Equal(Present, await ReadableByAsync(Eve));
+        Assert.Equal(All, await ReadableByAsync(Ada));
+        Assert.Equal("", await ReadableByAsync(Bob));
+
+        await Deal.Close();
+        await Deal.Share(Eve, Ada, Bob);
+        Assert.Equal(Present, await ReadableByAsync(Eve));
+        Assert.Equal(Present, await ReadableByAsync(Bob));
+        Assert.Equal(All, await ReadableByAsync(Ada));
+    }
+
+    [Fact]
+    public async Task Owning_a_new_grain_adds_no_values_to_the_history_that_a_role_shows()
+    {
+        await Deal.Share(Ada);
+        await Deal.Close();
+        await Deal.Share(Eve);
+
+        _tester.SignInAs(Eve, "auditor");
+
+        Assert.Equal($"{Present} history", await ReadableAsync(_tester));
+    }
+
+    [Fact]
+    public async Task Erasing_the_history_gives_a_used_key_to_its_new_owners()
+    {
+        await Deal.Share(Ada);
+        await Deal.Close();
+
+        await Deal.ShareAnew(Eve);
+
+        Assert.Equal(All, await ReadableByAsync(Eve));
+        Assert.Single((await _tester.GetHistoryAsync<IDeal>("d", cancellationToken: Cancelled)).Entries);
+    }
+
+    [Theory]
+    [InlineData(typeof(OwnedDeal), true)]
+    [InlineData(typeof(BriefDeal), false)]
+    public async Task A_deleted_grain_without_a_past_leaves_no_owners(Type grain, bool erase)
+    {
+        _tester = new(grain);
+        await Deal.Share(Ada);
+        Assert.Contains(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+
+        await Deal.Close(erase);
+
+        Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task After_an_upgrade_adds_owners_a_grain_has_none_until_it_is_saved()
+    {
+        _tester = new(typeof(KeyedDeal));
+        await Deal.Share(Ada);
+        await _tester.GetGrain<IDeal>("closed").Share(Ada);
+        await _tester.GetGrain<IDeal>("closed").Close();
+
+        UpgradeTo<OwnedDeal>();
+
+        Assert.Equal("", await ReadableByAsync(Ada));
+        Assert.Equal("", await ReadableByAsync("d"));
+        await Deal.CountItems();
+        Assert.Equal(All, await ReadableByAsync(Ada));
+        await _tester.GetGrain<IDeal>("closed").Share(Eve);
+        Assert.Equal(Present, await ReadableByAsync(Eve, "closed"));
+    }
+
+    [Fact]
+    public async Task An_upgrade_that_removes_the_owners_returns_to_the_key_and_the_old_owners_never_come_back()
+    {
+        await Deal.Share(Ada);
+
+        UpgradeTo<KeyedDeal>();
+        Assert.Equal("", await ReadableByAsync(Ada));
+        Assert.Equal(All, await ReadableByAsync("d"));
+        await Deal.Share(Bob);
+        _tester.RunReminders();
+        Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+
+        UpgradeTo<OwnedDeal>();
+        Assert.Equal("", await ReadableByAsync(Ada));
+        await Deal.CountItems();
+        Assert.Equal(All, await ReadableByAsync(Bob));
+    }
+
+    [Fact]
+    public async Task An_import_keeps_the_current_and_the_earlier_owners_unless_the_class_names_none()
+    {
+        await Deal.Share(Ada);
+        await Deal.Close();
+        await Deal.Share(Ada, Eve);
+        var lines = _tester.Export();
+
+        _tester = new(typeof(OwnedDeal));
+        _tester.Import(Import<OwnedDeal>(lines));
+
+        Assert.Equal(All, await ReadableByAsync(Ada));
+        Assert.Equal(Present, await ReadableByAsync(Eve));
+        _tester.Import(Import<OwnedDeal>(Import<KeyedDeal>(lines)));
+        Assert.Equal("", await ReadableByAsync(Ada));
+    }
+
+    [Theory]
+    [InlineData("null")]
+    [InlineData("[null,null]")]
+    [InlineData("[\"ada\",null]")]
+    public async Task An_import_refuses_malformed_owners(string json)
+    {
+        await Deal.Share(Ada);
+        var lines = _tester.Export().Replace($"[[\"{Ada}\"],null]", json, StringComparison.Ordinal);
+
+        var refusal = Assert.Throws<InvalidDataException>(() => Import<OwnedDeal>(lines));
+
+        Assert.Contains("cannot be imported", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("throw", "Deal.Owners throws InvalidOperationException for Deal/d.")]
+    [InlineData("time", "Deal.Owners may only read")]
+    [InlineData("random", "Deal.Owners may only read")]
+    [InlineData("caller", "Deal.Owners may only read")]
+    [InlineData("call", "Deal.Owners may only read")]
+    [InlineData("write", "Deal.Owners may only read")]
+    [InlineData("endless", "Deal.Owners may have at most 32 strings")]
+    public async Task A_call_fails_and_keeps_the_owners_if_their_getter_breaks_a_rule(string fault, string message)
+    {
+        _tester = new(typeof(FaultyDeal));
+        await Deal.Share(Ada);
+
+        var failure = await Assert.ThrowsAsync<PbftOperationException>(() => Deal.Share(fault));
+
+        Assert.Contains(message, failure.Message, StringComparison.Ordinal);
+        Assert.Equal("state entries", await ReadableByAsync(Ada));
+    }
+
+    [Fact]
+    public async Task A_grain_has_up_to_32_owners_of_up_to_320_characters()
+    {
+        string[] most = [.. Enumerable.Range(0, 32).Select(static number => $"{number:D320}")];
+
+        await Deal.Share(most);
+
+        await Assert.ThrowsAsync<PbftOperationException>(() => Deal.Share([.. most, Ada]));
+        await Assert.ThrowsAsync<PbftOperationException>(() => Deal.Share(most[0] + "0"));
+    }
+
+    [Fact]
+    public void A_class_is_refused_if_its_owners_come_from_a_field_that_is_not_stored() =>
+        Assert.Contains(
+            "Deal.Owners uses _cached of CachingDeal, which is not stored",
+            Assert.Throws<NotSupportedException>(static () => new ReplicatedGrainTester(typeof(CachingDeal))).Message,
+            StringComparison.Ordinal
+        );
+
+    /// <summary>Converts an export as <c>pbft cluster import</c> does, and exports the result.</summary>
+    private static string Import<TDeal>(string lines)
+    {
+        var file = Path.GetTempFileName();
+        try
+        {
+            File.WriteAllText(file, lines);
+            return ImportTests.Export(ImportTests.ImportFile(file, [typeof(TDeal)]));
+        }
+        finally
+        {
+            File.Delete(file);
+        }
+    }
+
+    private static async Task<bool> IsAllowedAsync(IPbftClient client, GrainCall call)
+    {
+        var result = (await client.QueryAsync([call.Encode()], Cancelled)).Results[0];
+        if (result.Status != ExecutionStatus.Done)
+            Assert.Contains("may not", $"{result}", StringComparison.Ordinal);
+        return result.Status == ExecutionStatus.Done;
+    }
+
+    /// <summary>Tries each built-in call that reads one grain. A proof is such a call, which is ordered.</summary>
+    private static async Task<string> ReadableAsync(IPbftClient client, string key = "d")
+    {
+        (string Name, GrainCall Call)[] reads =
+        [
+            ("exists", GrainCall.Exists("Deal", key)),
+            ("state", GrainCall.GetState("Deal", key)),
+            ("entries", GrainCall.ReadEntries("Deal", key, new("notes", RangeQuery.All, null, 1))),
+            ("history", GrainCall.ReadHistory("Deal", key, new())),
+            ("values", GrainCall.ReadHistory("Deal", key, new() { Parts = HistoryParts.Values })),
+            ("events", GrainCall.ReadEvents("Deal", key, after: null)),
+            ("latest", GrainCall.LatestEvent("Deal", key)),
+            ("wait", GrainCall.WaitForEvents("Deal", key, after: default)),
+        ];
+        List<string> allowed = [];
+        foreach (var (name, call) in reads)
+        {
+            if (await IsAllowedAsync(client, call))
+                allowed.Add(name);
+        }
+
+        return string.Join(' ', allowed);
+    }
+
+    private Task<string> ReadableByAsync(string name, string key = "d")
+    {
+        _tester.SignInAs(name);
+        return ReadableAsync(_tester, key);
+    }
+
+    /// <summary>Replaces the tester, after the check of an upgrade.</summary>
+    private void UpgradeTo<TDeal>()
+    {
+        var lines = _tester.Export();
+        _tester = new(typeof(TDeal));
+        _tester.Import(lines);
+    }
+}
