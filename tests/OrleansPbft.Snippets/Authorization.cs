@@ -46,6 +46,30 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey;
 
 [AllowRead(GrainData.Keys)] // every client
 [AllowRead(GrainData.State | GrainData.Events | GrainData.History, Roles = "auditor")]
-[AllowRead(GrainData.History, OwnerOnly = true)] // the client whose name is the grain's key
+[AllowRead(GrainData.History, OwnerOnly = true)] // the grain's owners, by default its key
 [KeepHistory]
 public sealed class Account : ReplicatedGrain, IAccount { }
+
+public interface IPayment : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Open(string payeeBank);
+}
+
+[AllowRead(GrainData.State | GrainData.Events | GrainData.History, Roles = "staff", OwnerOnly = true)]
+[KeepHistory]
+public sealed class Payment : ReplicatedGrain, IPayment
+{
+    private string? _payerBank;
+    private string? _payeeBank;
+
+    protected override IEnumerable<string> Owners => [$"@{_payerBank}", $"@{_payeeBank}"];
+
+    [Authorize(Roles = "staff")]
+    public Task Open(string payeeBank)
+    {
+        if (Exists)
+            throw new InvalidOperationException($"The payment {Key} exists.");
+        (_payerBank, _payeeBank) = (CallerDomain, payeeBank);
+        return Task.CompletedTask;
+    }
+}

@@ -268,15 +268,17 @@ public sealed class OwnerTests
         Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task After_an_upgrade_adds_owners_a_grain_has_none_until_it_is_saved()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task After_an_upgrade_or_import_adds_owners_a_grain_has_none_until_it_is_saved(bool isImport)
     {
         _tester = new(typeof(KeyedDeal));
         await Deal.Share(Ada);
         await _tester.GetGrain<IDeal>("closed").Share(Ada);
         await _tester.GetGrain<IDeal>("closed").Close();
 
-        UpgradeTo<OwnedDeal>();
+        UpgradeTo<OwnedDeal>(isImport);
 
         Assert.Equal("", await ReadableByAsync(Ada));
         Assert.Equal("", await ReadableByAsync("d"));
@@ -427,9 +429,9 @@ public sealed class OwnerTests
     }
 
     /// <summary>Replaces the tester, after the check of an upgrade.</summary>
-    private void UpgradeTo<TDeal>()
+    private void UpgradeTo<TDeal>(bool isImport = false)
     {
-        var lines = _tester.Export();
+        var lines = isImport ? Import<TDeal>(_tester.Export()) : _tester.Export();
         _tester = new(typeof(TDeal));
         _tester.Import(lines);
     }
