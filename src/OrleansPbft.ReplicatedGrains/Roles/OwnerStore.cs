@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [StoredAsArray]
 internal sealed record StoredOwners(string[] Current, string[]? Earlier);
 
-/// <summary>Stores the owners of grains, and decides who may read a grain's data. No grain code runs (ADR 0087).</summary>
+/// <summary>Stores the owners of grains, and decides who may read a grain's data. No grain code runs (ADR 0088).</summary>
 /// <remarks>
 /// Only a class that overrides <see cref="ReplicatedGrain.Owners"/> has rows. Their keys include the class's period,
 /// because the rows of an earlier period may still be hidden.
