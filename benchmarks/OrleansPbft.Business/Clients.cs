@@ -50,7 +50,8 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
     {
         using var key = KeyFile.LoadOrCreate(Path.Combine(folder, $"{name}.pem"));
         var authority = await GetAuthorityAsync();
-        await authority.EnrollAsync(KeyConsent.Create(key, Workload.Domain), $"{name}@{Workload.Domain}", []);
+        var whole = $"{name}@{Workload.Domain}";
+        await authority.EnrollAsync(KeyConsent.Create(key, whole), whole, []);
     }
 #endif
 

@@ -19,7 +19,7 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
 
     private ICallRelay Relay => field ??= new CallRelay(client);
 
-    /// <summary>Gives the client its grant.</summary>
+    /// <summary>Gives the client its grant, which only the users who do not sign need.</summary>
     public async Task StartAsync()
     {
         await authority.AllowUsersAsync(client.Id, new(Domain, []));
@@ -38,7 +38,9 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
             _keys.AddRange(users.Select(static _ => ECDsa.Create(ECCurve.NamedCurves.nistP256)));
             await Task.WhenAll(
                 SignersOf(Relay)
-                    .Select(user => authority.EnrollUserAsync(user.CreateConsent(Domain), $"{user.Id}@{Domain}", []))
+                    .Select(user =>
+                        authority.EnrollUserAsync(user.CreateConsent($"{user.Id}@{Domain}"), $"{user.Id}@{Domain}", [])
+                    )
             );
         }
 

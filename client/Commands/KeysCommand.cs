@@ -196,14 +196,17 @@ internal static class KeysCommand
 
     private static Command CreateConsent(CommandContext context)
     {
-        var command = new Command("consent", "Print a key's consent that one organisation names and allows it.");
+        var command = new Command(
+            "consent",
+            "Print a key's consent to its name, or to the organisation that allows it."
+        );
         var file = command.AddArgument<string>(
             "file",
             "The client's folder, or its key file, which is created if it is missing."
         );
-        var organisation = command.AddArgument<string>(
-            "organisation",
-            "A domain. For 'keys allow' alone, the name of a member will do too."
+        var signed = command.AddArgument<string>(
+            "name",
+            "The whole name, such as ada@bank. For 'keys allow' alone, a domain or a member will do. With --authority, a domain."
         );
         var isAuthority = command.AddFlag(
             "--authority",
@@ -211,7 +214,11 @@ internal static class KeysCommand
         );
         return context.WithAction(command, parse =>
         {
-            var (path, name) = (parse.GetRequiredValue(file), RequireName(parse.GetRequiredValue(organisation)));
+            var (path, name) = (parse.GetRequiredValue(file), parse.GetRequiredValue(signed));
+            if (parse.GetValue(isAuthority))
+                RequireName(name);
+            else if (!KeyConsent.IsName(name))
+                throw new UsageException($"'{name}' cannot be a name. {KeyConsent.NameRule}");
             using var key = Directory.Exists(path) ? LoadKey(path) : KeyFile.LoadOrCreate(path);
             var consent = parse.GetValue(isAuthority)
                 ? $"{ClientClaim.Prove(ClientClaim.AuthorityOf(name), key)}"

@@ -34,10 +34,10 @@ internal static class RolesCommand
 
     private static Command CreateSet(CommandContext context)
     {
-        var command = new Command("set", "Replace a client's name and roles.");
+        var command = new Command("set", "Give a client a name, or replace its roles.");
         var client = command.AddArgument<string>(
             "client",
-            $"{ClientDescription} For a key that joins a domain, what 'keys consent' prints. That key is allowed too."
+            $"{ClientDescription} To give a name in a domain, what 'keys consent' prints for that name. That key is allowed too."
         );
         var name = command.AddArgument<string>("name", "A name that no other client has, such as ada@bank.");
         var roles = command.AddArgument<string[]>("roles", "All its roles.");
@@ -45,12 +45,22 @@ internal static class RolesCommand
             "--relayed",
             "Let the servers of its domain relay this key's signed calls, and do not add the key to the list of clients."
         );
+        var movesUser = command.AddFlag(
+            "--move-user",
+            "Give a name for which a server has acted. The key inherits what that server has set up, and no server can act for the name again."
+        );
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (key, newName) = (parse.GetRequiredValue(client), parse.GetRequiredValue(name));
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var answer = await grains.AskAsync(
-                GrainCall.SetRoles(key, newName, parse.GetValue(roles) ?? [], parse.GetValue(relayed)),
+                GrainCall.SetRoles(
+                    key,
+                    newName,
+                    parse.GetValue(roles) ?? [],
+                    parse.GetValue(relayed),
+                    parse.GetValue(movesUser)
+                ),
                 isReadOnly: false,
                 cancelled
             );
@@ -128,7 +138,7 @@ internal static class RolesCommand
     private static CommandOutput Describe(IReadOnlyList<ClientInfo> clients, string ifNone)
     {
         var lines = clients.Select(static client =>
-            $"{client.Id}  {NameOf(client)}  {Describe(client.Roles)}{(client.IsRelayed ? "; relayed" : "")}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
+            $"{client.Id}  {NameOf(client)}  {Describe(client.Roles)}{(client.IsRelayed ? "; relayed" : "")}{(client.IsMovedFromServer ? "; moved from a server" : "")}{(client.Users is { } users ? $"; calls for *@{users.Domain}, with {Describe(users.Roles)}" : "")}"
         );
         return CommandOutput.Done(lines.DefaultIfEmpty(ifNone), new { clients });
     }

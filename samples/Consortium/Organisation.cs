@@ -22,9 +22,9 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
         var serverKey = KeyPair.Create();
         var authority = await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans));
         var server = await PbftClient.ConnectAsync(new PbftClientOptions { Key = serverKey }.UseOrleans(orleans));
-        var organisation = new Organisation(domain, authority, server, serverKey);
-        await organisation.EnrollServerAsync(KeyConsent.Create(serverKey, domain), "web", rolesOfUsers: []);
-        return organisation;
+        // A relay needs only a name. With a grant for users, it could make calls that nobody has signed.
+        await authority.EnrollAsync(KeyConsent.Create(serverKey, $"web@{domain}"), $"web@{domain}", []);
+        return new(domain, authority, server, serverKey);
     }
 
     /// <summary>Lets the dashboard's forms call for users who have no key.</summary>
@@ -32,7 +32,9 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         var caller = await http.GetFromJsonAsync<JsonNode>($"{address}/v1/grains/caller");
-        await EnrollServerAsync(KeyConsent.Parse((string)caller!["consents"]![domain]!), "dashboard", rolesOfUsers);
+        var consent = KeyConsent.Parse((string)caller!["consents"]![domain]!);
+        await authority.EnrollAsync(consent, $"silo@{domain}", []);
+        await authority.AllowUsersAsync(consent.Client, new(domain, rolesOfUsers));
     }
 
     /// <summary>Believes whoever asks. A real organisation first checks who that is.</summary>
@@ -76,12 +78,6 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
         await authority.DisposeAsync();
         serverKey.Dispose();
         _enrolling.Dispose();
-    }
-
-    private async Task EnrollServerAsync(KeyConsent consent, string name, string[] rolesOfUsers)
-    {
-        await authority.EnrollAsync(consent, $"{name}@{domain}", []);
-        await authority.AllowUsersAsync(consent.Client, new(domain, rolesOfUsers));
     }
 }
 

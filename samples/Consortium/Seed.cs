@@ -8,7 +8,6 @@ internal static class Seed
 {
     public static async Task CreateAsync(Organisation gallery, Organisation bank)
     {
-        // A name is enrolled before it owns anything, because until then a web server could act for it.
         using ECDsa adaKey = NewKey(),
             samKey = NewKey(),
             bobKey = NewKey(),
@@ -38,7 +37,7 @@ internal static class Seed
     private static async Task<SigningClient> EnrollAsync(Organisation organisation, Person person, ECDsa key)
     {
         var client = new SigningClient(key, organisation.Server.Cluster, new CallRelay(organisation.Server));
-        await organisation.EnrollAsync(person, client.CreateConsent(organisation.Domain));
+        await organisation.EnrollAsync(person, client.CreateConsent(person.Name));
         return client;
     }
 }

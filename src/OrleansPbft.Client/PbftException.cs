@@ -77,7 +77,7 @@ public sealed class PbftNotListedException : PbftException
     /// </param>
     public PbftNotListedException(ClientId client, bool mayHaveExecuted)
         : this(
-            $"This cluster serves only listed clients, and the client {client} is not on its list. Run 'pbft keys consent FILE DOMAIN', or name a member in place of the domain. "
+            $"This cluster serves only listed clients, and the client {client} is not on its list. Run 'pbft keys consent FILE NAME@DOMAIN', or give only a member's name. "
                 + "Give the result to that organisation, for 'grains roles set' or 'keys allow'. Keep the key file to yourself. Or use a listed key with --config.",
             mayHaveExecuted
         ) { }

@@ -242,8 +242,8 @@ public static class GrainDataExtensions
         where TGrain : IReplicatedGrain =>
         ReadAsync<EventPosition>(client, GrainCall.LatestEvent(NameOf<TGrain>(), key), cancellationToken);
 
-    /// <summary>Replaces the name and the roles of a client.</summary>
-    /// <remarks>In a cluster with domains, a key gets its first name with <see cref="EnrollAsync"/>.</remarks>
+    /// <summary>Gives a client a name, or replaces its roles.</summary>
+    /// <remarks>A domain gives a name only with <see cref="EnrollAsync"/>. To rename a client, remove its name first.</remarks>
     /// <param name="authority">A client that the cluster's configuration names as a role authority.</param>
     /// <param name="client">The client that receives the name and the roles.</param>
     /// <param name="name">
@@ -256,7 +256,10 @@ public static class GrainDataExtensions
     /// <exception cref="UnauthorizedAccessException">
     /// <paramref name="authority"/> is not a role authority, or the change reaches beyond its domain and roles.
     /// </exception>
-    /// <exception cref="PbftOperationException">The name is in use, or the name or the roles are invalid.</exception>
+    /// <exception cref="PbftOperationException">
+    /// The name is another key's or a server's user's, the key has another name or has not consented to this one, or the
+    /// name or the roles are invalid.
+    /// </exception>
     /// <exception cref="PbftException">
     /// The cluster did not answer, or refused the request for another reason.
     /// </exception>
@@ -273,8 +276,11 @@ public static class GrainDataExtensions
     /// listed clients, also lists the key. After a failure you can repeat the call.
     /// </summary>
     /// <param name="authority">A client with the key of a role authority.</param>
-    /// <param name="consent">The key's consent to the authority's domain.</param>
-    /// <param name="name">A name that no other client has, such as <c>ada@bank</c>. See <see cref="SetRolesAsync"/>.</param>
+    /// <param name="consent">The key's consent to exactly this name.</param>
+    /// <param name="name">
+    /// The name of whoever has sent the consent, from your own records and never from <see cref="KeyConsent.Name"/>. See
+    /// <see cref="SetRolesAsync"/>.
+    /// </param>
     /// <param name="roles">Up to 32 of the domain's roles.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A task that completes when the key can call under its name.</returns>
@@ -295,8 +301,8 @@ public static class GrainDataExtensions
     }
 
     /// <summary>
-    /// Like <see cref="EnrollAsync"/>, for the key of a <see cref="SigningClient"/>. The key is not listed. Instead, the
-    /// servers with a <see cref="UserGrant"/> for its domain may relay its calls, until its name is removed.
+    /// Like <see cref="EnrollAsync"/>, for the key of a <see cref="SigningClient"/>. The key is not listed. Instead, any
+    /// client with a name in its domain may relay its calls, until its name is removed.
     /// </summary>
     /// <inheritdoc cref="EnrollAsync"/>
     public static Task EnrollUserAsync(
@@ -312,6 +318,28 @@ public static class GrainDataExtensions
         return ChangeAsync(
             authority,
             GrainCall.SetRoles($"{consent}", name, [.. roles], isRelayed: true),
+            cancellationToken
+        );
+    }
+
+    /// <summary>
+    /// Like <see cref="EnrollUserAsync"/>, for a user for whom a server has acted so far. No server can act for that name
+    /// again. The key inherits what the server has set up, and <see cref="ClientInfo.IsMovedFromServer"/> says so for ever.
+    /// </summary>
+    /// <inheritdoc cref="EnrollAsync"/>
+    public static Task MoveUserAsync(
+        this IPbftClient authority,
+        KeyConsent consent,
+        string name,
+        IEnumerable<string> roles,
+        CancellationToken cancellationToken = default
+    )
+    {
+        ArgumentNullException.ThrowIfNull(authority);
+        ArgumentNullException.ThrowIfNull(consent);
+        return ChangeAsync(
+            authority,
+            GrainCall.SetRoles($"{consent}", name, [.. roles], isRelayed: true, movesUser: true),
             cancellationToken
         );
     }
@@ -371,6 +399,7 @@ public static class GrainDataExtensions
     ) => AskAsync(authority, grains => grains.ListClientsAsync(cancellationToken));
 
     /// <summary>Gets the name and the roles of this client, or of the user on whose behalf it calls.</summary>
+    /// <remarks>A <see cref="SigningClient"/> verifies the answer's receipt. Its relay refuses a key that has no name.</remarks>
     /// <returns>The name and roles; null if the role authority has not named the client.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not call on behalf of its user.</exception>
     /// <exception cref="PbftException">

@@ -73,11 +73,12 @@ public sealed class SigningClient : IPbftClient
 
     TimeProvider IPbftClient.Time => _relay.Time;
 
-    /// <summary>Signs the key's consent to a domain, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
-    /// <param name="organisation">The name of the domain.</param>
+    /// <summary>Signs the key's consent to its name, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
+    /// <remarks>Afterwards, <see cref="GrainDataExtensions.GetOwnRolesAsync"/> tells which name the key has got.</remarks>
+    /// <param name="name">The whole name, such as <c>ada@bank</c>.</param>
     /// <returns>The consent.</returns>
     /// <exception cref="ArgumentException">The name is null or malformed.</exception>
-    public KeyConsent CreateConsent(string organisation) => _signer.CreateConsent(organisation);
+    public KeyConsent CreateConsent(string name) => _signer.CreateConsent(name);
 
     /// <summary>
     /// Sends the token of a call whose outcome is unknown once more, up to 12 hours after its expiry. This signs nothing,

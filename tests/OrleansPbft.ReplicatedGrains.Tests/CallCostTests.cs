@@ -38,13 +38,13 @@ public sealed class CallCostTests
     [InlineData(Features.None, 1.2, 2.1, 0.02, 210, 10_300)]
     [InlineData(Features.Ledger, 1.2, 2.1, 0.02, 210, 10_800)]
     [InlineData(Features.CallIds, 2.2, 3.1, 0.05, 290, 12_900)]
-    [InlineData(Features.Users, 1.5, 2.1, 0.05, 210, 12_900)]
+    [InlineData(Features.Users, 2.4, 2.1, 0.05, 210, 12_900)]
     [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 10_300)]
     [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 15_700)]
     [InlineData(Features.History, 3.2, 4.1, 0.02, 390, 15_300)]
     [InlineData(Features.Index, 3.3, 5.1, 0.03, 300, 12_200)]
     [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 16_500)]
-    [InlineData(Features.All, 7.8, 9.3, 0.1, 960, 35_500)]
+    [InlineData(Features.All, 8.7, 9.3, 0.1, 960, 35_500)]
     public void A_payment_with_features_stays_within_its_budgets(
         Features features,
         double rowsRead,
@@ -128,6 +128,28 @@ public sealed class CallCostTests
         replica.Prefetch(payments[Calls..]);
 
         Assert.Equal(rowsOfAllCalls, replica.Measure(calls: 1, () => replica.Write(payments[Calls..])).RowsRead);
+    }
+
+    [Fact]
+    public void The_records_of_users_are_prefetched()
+    {
+        var replica = new CostedReplica(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch));
+        var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100) with { Key = "1" };
+        ReadOnlyMemory<byte>[] payments =
+        [
+            .. Enumerable.Range(0, 2 * Calls).Select(user => (pay with { User = new($"{user}@bank", []) }).Encode()),
+        ];
+        replica.Write([
+            GrainCall.SetRoles($"{CostedReplica.Caller}", "server", []).Encode(),
+            GrainCall.AllowUsers($"{CostedReplica.Caller}", new("bank", [])).Encode(),
+        ]);
+        replica.Write(payments);
+        replica.Restart();
+        replica.Write(payments[..Calls]); // loads the rows that all calls share
+
+        replica.Prefetch(payments[Calls..]);
+
+        Assert.InRange(replica.Measure(calls: 1, () => replica.Write(payments[Calls..])).RowsRead, 0, Calls / 2);
     }
 
     [Fact]

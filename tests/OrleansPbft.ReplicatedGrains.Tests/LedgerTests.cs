@@ -144,9 +144,8 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         var deed = user.GetGrain<IDeed>($"signed at {domain}");
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(deed.Owner);
         Assert.Contains($"403. The client {server} may relay no calls", unknown.Message);
-        await fixture.Auditor.SetRolesAsync(server, domain, [], Cancelled);
-        await fixture.Auditor.AllowUsersAsync(server, new(domain, []), Cancelled);
-        await fixture.Auditor.EnrollUserAsync(user.CreateConsent(domain), $"ada@{domain}", [], Cancelled);
+        await fixture.Auditor.SetRolesAsync(server, $"relay@{domain}", [], Cancelled);
+        await fixture.Auditor.EnrollUserAsync(user.CreateConsent($"ada@{domain}"), $"ada@{domain}", [], Cancelled);
 
         var owners = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => deed.Assign("ada")));
 

@@ -89,7 +89,6 @@ public sealed class SignedCallLimitTests : IDisposable
         _runner = _grains.CreateRunner(options, static (_, _) => { });
         _runner.Open(_grains.State);
         Run(GrainCall.SetRoles($"{Relay}", "relay@bank", []).Encode());
-        Run(GrainCall.AllowUsers($"{Relay}", new("bank", [])).Encode());
         Run(GrainCall.SetRoles($"{new CallSigner(_key).Id}", "ada@bank", [], isRelayed: true).Encode());
         return options;
     }

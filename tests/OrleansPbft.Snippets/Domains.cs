@@ -25,7 +25,7 @@ public static class Examples
 {
     public static async Task Enroll(PbftClient authority)
     {
-        KeyConsent consent = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "bank"); // Ada
+        KeyConsent consent = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "ada@bank"); // Ada
         await authority.EnrollAsync(consent, "ada@bank", ["teller"]); // her bank
     }
 }

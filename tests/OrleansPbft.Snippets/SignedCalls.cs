@@ -21,15 +21,15 @@ public static class Examples
             new SocketsHttpHandler { PooledConnectionIdleTimeout = TimeSpan.FromSeconds(2) }
         );
         var ada = new SigningClient(key, trusted, new HttpCallRelay(http, new("https://bank.example/relay")));
-        KeyConsent consent = ada.CreateConsent("bank"); // send this to the bank
+        KeyConsent consent = ada.CreateConsent("ada@bank"); // send this to the bank
 
         // Once the bank has enrolled the key:
         await ada.GetGrain<IAccount>("ada@bank").Withdraw(100);
     }
 
-    public static async Task Grant(PbftClient authority, ClientId serverId)
+    public static async Task NameRelay(PbftClient authority, KeyConsent serverConsent)
     {
-        await authority.AllowUsersAsync(serverId, new UserGrant("bank", []));
+        await authority.EnrollAsync(serverConsent, "relay@bank", []);
     }
 
     public static void MapRelay(WebApplication app)
@@ -46,6 +46,12 @@ public static class Examples
     public static async Task Enroll(PbftClient authority, KeyConsent consent)
     {
         await authority.EnrollUserAsync(consent, "ada@bank", []);
+    }
+
+    public static async Task Check(SigningClient ada)
+    {
+        if (await ada.GetOwnRolesAsync() is not { Name: "ada@bank", IsMovedFromServer: false })
+            throw new InvalidOperationException("This key has another name, or a server has used the name before.");
     }
 
     public static void Count(

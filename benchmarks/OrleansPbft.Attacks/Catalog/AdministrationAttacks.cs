@@ -14,7 +14,7 @@ internal static class AdministrationAttacks
     private const string Configuration = IConfigurationService.ServiceName;
     private const int AllowedClients = 10_000;
 
-    private static readonly ConcurrentDictionary<(int Number, string Organisation), KeyConsent> Consents = [];
+    private static readonly ConcurrentDictionary<(int Number, string Name), KeyConsent> Consents = [];
 
     /// <summary>It is well-formed, so it takes a whole verification to refuse it.</summary>
     public static byte[] WrongSignature { get; } = [.. Enumerable.Repeat((byte)1, EnvelopeEncoding.SignatureBytes)];
@@ -68,11 +68,11 @@ internal static class AdministrationAttacks
     ];
 
     /// <summary>Gets the consent of a key that follows from its number, and so is the same in every run.</summary>
-    public static KeyConsent ConsentOf(int number, string organisation) =>
-        Consents.GetOrAdd((number % AllowedClients, organisation), static wanted =>
+    public static KeyConsent ConsentOf(int number, string name) =>
+        Consents.GetOrAdd((number % AllowedClients, name), static wanted =>
         {
             using var key = KeyPair.FromSecret(SHA256.HashData(BitConverter.GetBytes(wanted.Number)));
-            return KeyConsent.Create(key, wanted.Organisation);
+            return KeyConsent.Create(key, wanted.Name);
         });
 
     private static string ClientOf(int number) => $"{ConsentOf(number, FounderName).Client}";

@@ -283,10 +283,10 @@ internal static class GrainAttacks
     private static GrainCall WriteLater() => Call<WorkloadGrain>("full", nameof(IWorkloadGrain.WriteLater), 10, 2000);
 
     private static GrainCall SetRoles(int number) =>
-        GrainCall.SetRoles($"{ConsentOf(number)}", $"name{number % NamedClients}@{OwnDomain}", Roles);
+        GrainCall.SetRoles($"{ConsentOf(number)}", ConsentOf(number).Name, Roles);
 
     private static KeyConsent ConsentOf(int number) =>
-        AdministrationAttacks.ConsentOf(number % NamedClients, OwnDomain);
+        AdministrationAttacks.ConsentOf(number % NamedClients, $"name{number % NamedClients}@{OwnDomain}");
 
     private static string ClientOf(int number) => $"{ConsentOf(number).Client}";
 

@@ -70,12 +70,11 @@ internal static class SignedCallAttacks
             federation.AttackerKey,
             new() { RequestTimeout = TimeSpan.FromMinutes(1) }
         );
-        await attacker.SetRolesAsync(attacker.Id, $"relay@{Domain}", []);
-        await attacker.AllowUsersAsync(attacker.Id, new(Domain, []));
+        await attacker.EnrollAsync(KeyConsent.Create(federation.AttackerKey, $"relay@{Domain}"), $"relay@{Domain}", []);
         foreach (var group in Signers.Value.Chunk(64))
             await Task.WhenAll(
                 group.Select(signer =>
-                    attacker.EnrollUserAsync(signer.CreateConsent(Domain), $"{signer.Id}@{Domain}", [])
+                    attacker.EnrollUserAsync(signer.CreateConsent($"{signer.Id}@{Domain}"), $"{signer.Id}@{Domain}", [])
                 )
             );
     }

@@ -20,7 +20,7 @@ async function enroll(person) {
   await fetchText(`/${domain}/enrollments`, {
     method: 'POST',
     headers: { 'Content-Type': 'application/json' },
-    body: JSON.stringify({ name, consent: await signer.createConsent(domain) }),
+    body: JSON.stringify({ name, consent: await signer.createConsent(name) }),
   });
   const relay = new HttpRelay(`/${domain}/relay`);
   return { ...person, signer, client: new SigningClient({ cluster, signer, relay, lifetimeSeconds: 240 }) };

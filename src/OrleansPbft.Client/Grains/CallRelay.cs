@@ -30,7 +30,7 @@ public sealed class CallRelay : ICallRelay
     private readonly Dictionary<(ClientId Signer, bool IsReplay), int> _callsInFlight = [];
 
     /// <summary>Creates a relay.</summary>
-    /// <param name="client">The server's client. It needs a <see cref="UserGrant"/> for the signers' domain.</param>
+    /// <param name="client">The server's client. It needs a name in the signers' domain, and should have no <see cref="UserGrant"/>.</param>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     /// <exception cref="ArgumentException">The client is null, or the cluster has no replicated grains.</exception>
     public CallRelay(PbftClient client)

@@ -188,11 +188,20 @@ internal sealed record GrainCall(
     /// </summary>
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);
 
-    /// <summary>Replaces the name and the roles of a client.</summary>
-    /// <param name="client">The client's id. To join a domain, its <see cref="KeyConsent"/> instead.</param>
+    /// <summary>Gives a client a name, or replaces its roles.</summary>
+    /// <param name="client">The client's id. To get a name from a domain, its <see cref="KeyConsent"/> instead.</param>
     /// <param name="isRelayed">True to set <see cref="ClientInfo.IsRelayed"/>. Only removing the name clears that.</param>
-    public static GrainCall SetRoles(string client, string name, string[] roles, bool isRelayed = false) =>
-        isRelayed ? With(nameof(SetRoles), client, name, roles, true) : With(nameof(SetRoles), client, name, roles);
+    /// <param name="movesUser">True to give a name for which a server has acted.</param>
+    public static GrainCall SetRoles(
+        string client,
+        string name,
+        string[] roles,
+        bool isRelayed = false,
+        bool movesUser = false
+    ) =>
+        isRelayed || movesUser
+            ? With(nameof(SetRoles), client, name, roles, isRelayed, movesUser)
+            : With(nameof(SetRoles), client, name, roles);
 
     /// <summary>Asks why the caller may not relay the <see cref="SignedCall"/>s of a key. The result is null if it may.</summary>
     public static GrainCall CheckSigner(string signer) => With(nameof(CheckSigner), signer);

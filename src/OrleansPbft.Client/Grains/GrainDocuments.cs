@@ -34,9 +34,16 @@ public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Ro
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public string? Domain { get; init; }
 
-    /// <summary>True for a user's key, whose signed calls the servers of its domain may relay.</summary>
+    /// <summary>True for a user's key, whose signed calls any named client of its domain may relay.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public bool IsRelayed { get; init; }
+
+    /// <summary>
+    /// True if a server acted for this name before a key got it. What that server has set up in grains, such as an
+    /// allowance, is still in force.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
+    public bool IsMovedFromServer { get; init; }
 }
 
 /// <summary>Allows a client, such as a web server, to call grains on behalf of the users of one domain.</summary>

@@ -58,9 +58,9 @@ internal sealed class CallSigner
             return Handler.CreateToken(SignedCall.ToJson(claims), _credentials, _header);
     }
 
-    public KeyConsent CreateConsent(string organisation)
+    public KeyConsent CreateConsent(string name)
     {
         lock (_gate)
-            return KeyConsent.Of(_publicKey, organisation, statement => statement.Sign(_key));
+            return KeyConsent.Of(_publicKey, name, statement => statement.Sign(_key));
     }
 }

@@ -56,7 +56,8 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                     Required<string>(0),
                     Required<string>(1),
                     Required<string[]>(2),
-                    isRelayed: call.Args.Length > 3 && Argument<bool>(3)
+                    isRelayed: call.Args.Length > 3 && Argument<bool>(3),
+                    movesUser: call.Args.Length > 4 && Argument<bool>(4)
                 )
             ),
             nameof(GrainCall.AllowUsers) when MayWrite => Write(

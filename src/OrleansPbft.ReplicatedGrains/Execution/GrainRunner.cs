@@ -305,8 +305,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     {
         var revision = transaction.State.Revision;
         var result = request.Grain.Length == 0 ? new BuiltInCall(transaction, request).Run() : transaction.Run(request);
-        if (transaction.State.Revision != revision)
-            transaction.Call!.Ordered?.Effects |= OperationEffects.Privileged;
+        if (transaction.State.Revision == revision || transaction.Call!.Ordered is not { } ordered)
+            return result;
+        ordered.Effects |= OperationEffects.Privileged;
+        if (transaction.User is { } user)
+            transaction.Clients.AddUser(user.Name);
         return result;
     }
 

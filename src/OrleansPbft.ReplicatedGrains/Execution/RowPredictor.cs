@@ -35,6 +35,8 @@ internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
                     continue;
                 if (call.Id is not null)
                     rows.Add(new(IdempotencyStore.KeyOf(client, call, isSigned: false)));
+                if (call.User is { Name.Length: <= UserName.MaxChars } user)
+                    rows.Add(new(ClientDirectory.KeyOfUser(user.Name)));
                 called.Add(new(call.Grain, call.Key));
             }
             catch (OperationRejectedException)

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -27,7 +29,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
     public const string Former = "~former/";
 
-    public const int MaxUserChars = 320;
+    /// <summary>The users for whom a server has written. Only an explicit move gives such a name to a key.</summary>
+    public const string Users = "~user/";
 
     private const string FormerKey = Former + "key/";
     private const string FormerName = Former + "name/";
@@ -40,9 +43,34 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             new(ById, OnImport.Convert, Recovery: OnRecovery.Report),
             new(Former, OnImport.Convert),
             new(ByName, OnImport.Rebuild),
+            new(Users, OnImport.Merge, InQuota.Ignored),
         ];
 
     public static bool Contains(ServiceState state, ClientId client) => state.Contains($"{ById}{client}");
+
+    /// <remarks>The row stays for ever, so it has only a digest of the name, which may be personal data.</remarks>
+    public static string KeyOfUser(string name) =>
+        Users + Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
+
+    public bool HasUser(string name) => state.Contains(KeyOfUser(name));
+
+    public void AddUser(string name)
+    {
+        var key = KeyOfUser(name);
+        if (!state.Contains(key))
+            state.Put(key, true);
+    }
+
+    /// <summary>Adds a user that an imported history shows. If a key has that name by now, it counts as moved.</summary>
+    public void ImportUser(string name)
+    {
+        AddUser(name);
+        if (FindHolder(name) is { } holder)
+            state.Put($"{ById}{holder}", FindStored(holder)! with { IsMovedFromServer = true });
+    }
+
+    /// <summary>True if a key has this name, or has had it in a domain.</summary>
+    public bool IsOfKey(string name) => state.Contains(ByName + name) || state.Contains(FormerName + name);
 
     /// <summary>Gets a client with the roles that count now; null if it has no name.</summary>
     public ClientInfo? Find(ClientId client) => FindStored(client) is { } stored ? Confine(stored) : null;
@@ -55,12 +83,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
 
     /// <summary>Gets the domain that may give a name. A name without an @ gets one only from an import.</summary>
     public string? DomainOf(string name) =>
-        Domain.In(name)
-        ?? (
-            ClientId.TryParse(state.Get<string>(ByName + name), out var holder)
-                ? DomainOf(holder)
-                : state.Get<string>(FormerName + name)
-        );
+        Domain.In(name) ?? (FindHolder(name) is { } holder ? DomainOf(holder) : state.Get<string>(FormerName + name));
 
     /// <summary>Lists the next page of clients, by id. It is empty after the last client.</summary>
     public List<ClientInfo> List(string after)
@@ -87,8 +110,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             );
     }
 
-    /// <summary>Adds a client, or replaces its name, roles and grant.</summary>
-    /// <exception cref="OperationRejectedException">The entry is malformed, or its name is in use.</exception>
+    /// <summary>Adds a client, or replaces its roles and grant.</summary>
+    /// <exception cref="OperationRejectedException">The entry is malformed, its name is in use, or the client has another.</exception>
     public void Set(ClientId client, ClientInfo entry)
     {
         RequireName(entry.Name);
@@ -100,7 +123,9 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
                 $"The client {other} has the name {entry.Name}. Remove that client first, or choose another name."
             );
         if (FindStored(client) is { } earlier && earlier.Name != entry.Name)
-            ReleaseName(earlier);
+            throw new OperationRejectedException(
+                $"The key {client} has the name {earlier.Name}. To rename it, remove that name first."
+            );
         state.Put(ByName + entry.Name, entry.Id);
         state.Put($"{ById}{client}", entry);
     }
@@ -150,11 +175,11 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>Says why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
     public string? FindRelayRefusal(ClientId relay, ClientId signer)
     {
-        if (Find(relay)?.Users is not { } grant)
-            return $"The client {relay} may relay no calls. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'.";
-        return FindStored(signer) is { IsRelayed: true } user && user.Domain == grant.Domain
+        if (FindStored(relay)?.Domain is not { } domain)
+            return $"The client {relay} may relay no calls. It needs a name in its users' domain, from EnrollAsync or 'pbft grains roles set'.";
+        return FindStored(signer) is { IsRelayed: true } user && user.Domain == domain
             ? null
-            : $"The key {signer} is not enrolled as a user of {grant.Domain}. That domain's authority can enroll it, with EnrollUserAsync or 'pbft grains roles set --relayed'.";
+            : $"The key {signer} is not enrolled as a user of {domain}. That domain's authority can enroll it, with EnrollUserAsync or 'pbft grains roles set --relayed'.";
     }
 
     /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
@@ -177,7 +202,9 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     {
         if (FindStored(client) is not { } known)
             return;
-        ReleaseName(known);
+        state.Delete(ByName + known.Name);
+        if (known.Domain is not null)
+            state.Put(FormerName + known.Name, known.Domain);
         state.Delete($"{ById}{client}");
         if (authority.HasDomains)
             state.Put($"{FormerKey}{client}", known.Domain);
@@ -197,12 +224,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
                 $"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles."
             );
 
-    private void ReleaseName(ClientInfo holder)
-    {
-        state.Delete(ByName + holder.Name);
-        if (holder.Domain is not null)
-            state.Put(FormerName + holder.Name, holder.Domain);
-    }
+    private ClientId? FindHolder(string name) =>
+        ClientId.TryParse(state.Get<string>(ByName + name), out var holder) ? holder : null;
 
     private ClientInfo Confine(ClientInfo stored)
     {
@@ -221,8 +244,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
                 ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
             : Domain.In(user.Name) != grant.Domain
                 ? $"The names of its users end with @{grant.Domain}, and have no other @. Write any other as %40."
-            : user.Name[0] == '@' || user.Name.Length > MaxUserChars || user.Name.Any(char.IsControl)
-                ? $"A user's name has at most {MaxUserChars} characters, and no control characters."
+            : !UserName.IsValid(user.Name) && !HasUser(user.Name) // an import can bring any name
+                ? $"A user's name has at most {UserName.MaxChars} characters. It has no control or invisible characters, no padding, and nothing else that looks like an @."
             : state.Contains(ByName + user.Name) ? "A client has that name."
             : state.Contains(FormerName + user.Name) ? "A key has had that name, so only a key can have it again."
             : null;

@@ -44,7 +44,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     }
 
     /// <param name="idOrConsent">The client's id, or its <see cref="KeyConsent"/>.</param>
-    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles, bool isRelayed)
+    public ClientInfo? SetRoles(string idOrConsent, string name, string[] roles, bool isRelayed, bool movesUser)
     {
         var domain = RequireAuthority();
         var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
@@ -59,18 +59,26 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             Users = before?.Users,
             Domain = _clients.DomainOf(name),
             IsRelayed = isRelayed || before is { IsRelayed: true },
+            IsMovedFromServer = movesUser || _clients.HasUser(name),
         };
         if (entry is { IsRelayed: true, Domain: null })
             throw new OperationRejectedException(
-                "The name of a user whose calls are relayed must end with @ and the domain of the relay's grant."
+                "The name of a user whose calls are relayed must end with @ and the relay's domain."
             );
         RequireApproved(domain, entry.Domain, roles, "give only names that");
-        if (domain is not null && OwnerOf(client) is null)
+        if (entry.Domain is not null && (consent is not null || (domain is not null && before is null)))
         {
             GrainMeter.Charge(GrainPrices.StepsPerSignature);
-            KeyConsent.Require(idOrConsent, client, domain.Name);
+            // With one @, a consent to the imported name ada would also be one to ada@bank, who may be somebody else.
+            KeyConsent.Require(idOrConsent, client, Domain.In(name) is null ? $"{name}@@{entry.Domain}" : name);
         }
 
+        if (movesUser)
+            _clients.AddUser(name);
+        else if (entry.IsMovedFromServer && !_clients.IsOfKey(name))
+            throw new OperationRejectedException(
+                $"A server has acted for {name}, and a key would inherit what it has set up. Choose another name, or move that user with MoveUserAsync or --move-user."
+            );
         return Replace(nameof(GrainCall.SetRoles), domain, client, before, entry);
     }
 
@@ -130,6 +138,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         || (
             after.Name == before?.Name
             && after.IsRelayed == before.IsRelayed
+            && after.IsMovedFromServer == before.IsMovedFromServer
             && !after.Roles.Except(before.Roles).Any()
             && (
                 after.Users is not { } grant
@@ -146,6 +155,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         yield return after is null ? StoredChange.Removed("roles") : StoredChange.Of("roles", after.Roles.ToArray());
         if (after is { IsRelayed: true })
             yield return StoredChange.Of("isRelayed", true);
+        if (after is { IsMovedFromServer: true })
+            yield return StoredChange.Of("isMovedFromServer", true);
         if (after?.Users is { } grant)
             yield return StoredChange.Of("users", grant with { Roles = grant.Roles.ToArray() });
         else if (before?.Users is not null)
@@ -197,6 +208,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     {
         if (after is not null && domain is { Member: not null })
             RequireRoom(domain);
+        var isReplacement = before is null && after is not null && _clients.IsOfKey(after.Name);
         var revision = transaction.State.Revision;
         if (after is null)
             _clients.Remove(client);
@@ -211,7 +223,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             );
 
         // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
-        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after);
+        // A lost key must not stay lost either. RequireRoom limits how often keys are replaced.
+        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after) || isReplacement;
         return _clients.Find(client);
     }
 }

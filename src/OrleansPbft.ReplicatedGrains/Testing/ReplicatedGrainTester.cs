@@ -96,9 +96,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         using var key = KeyPair.FromSecret(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
         ChangeRoles(GrainCall.SetRoles($"{key.ClientId}", name, roles, isRelayed: true));
-        var domain = Domain.In(name)!;
-        var relay = Name($"relay@{domain}", []);
-        ChangeRoles(GrainCall.AllowUsers($"{relay}", new(domain, [])));
+        var relay = Name($"relay@{Domain.In(name)}", []);
         return new(key.ToECDsa(), new TestRelay(this, relay));
     }
 

@@ -180,6 +180,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             case { Prefix: ClientDirectory.Former }:
                 State.Put(key, Read<string>(value));
                 break;
+            case { Prefix: ClientDirectory.Users }:
+                State.Put(key, true);
+                break;
             case { Prefix: Reminders.ByTime }
                 when IsOfType(value, "reminder") && Read<ScheduledWork>(value) is Reminder reminder:
                 new Reminders(State).Set(

@@ -9,9 +9,9 @@ namespace OrleansPbft.Server;
 /// <param name="Client">The id of the key with which the silo signs.</param>
 /// <param name="Named">The name and the roles of the user, or else of that key; null if the key has no name.</param>
 /// <param name="Consents">
-/// For the unnamed key of a local cluster, its <see cref="KeyConsent"/> to each domain; otherwise null. That key may exist
-/// only in memory. Other silos have a key file, and their token must not be enough to give the key to a rival. Only the
-/// operator gets them.
+/// For the unnamed key of a local cluster, its <see cref="KeyConsent"/> to the name silo in each domain; otherwise null.
+/// That key may exist only in memory. Other silos have a key file, and their token must not be enough to give the key to
+/// a rival. Only the operator gets them.
 /// </param>
 internal sealed record CallerDocument(string Client, ClientInfo? Named, Dictionary<string, string>? Consents);
 
@@ -61,7 +61,7 @@ internal static class CallerApi
             caller.IsOperator && named is null && silo.Member is null
                 ? silo.Cluster.RoleAuthority.Domains.ToDictionary(
                     static domain => domain.Name,
-                    domain => $"{KeyConsent.Create(key, domain.Name)}"
+                    domain => $"{KeyConsent.Create(key, $"silo@{domain.Name}")}"
                 )
                 : null;
         return TypedResults.Ok(new CallerDocument($"{key.ClientId}", named, consents));

@@ -15,7 +15,7 @@ internal abstract record ClientCommand
 }
 
 /// <summary>Allows a client, named by its id of 32 hexadecimal digits, to use the cluster.</summary>
-/// <param name="Consent">For a new entry, the client's <see cref="KeyConsent"/> to the sender's name on the list.</param>
+/// <param name="Consent">For a new entry, the client's <see cref="KeyConsent"/> to the sender's name on the list, or to a name in that domain.</param>
 internal sealed record AllowClient(string Client, string Name, string? Consent = null) : ClientCommand;
 
 /// <summary>
@@ -180,7 +180,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         if (isNew && RequiresConsent)
         {
             Steps += Work.OfMemberSignature;
-            KeyConsent.Require(command.Consent, id, sender.Name);
+            KeyConsent.RequireForListing(command.Consent, id, sender.Name);
         }
 
         WriteResult([client], result);

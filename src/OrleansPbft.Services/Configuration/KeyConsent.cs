@@ -5,18 +5,21 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A key's signed statement that one organisation may name it and list it. Without that, a rival could claim the key
-/// first, and then revoke it.
+/// A key's signed statement that it may get one name, and that this name's domain may list it. Without that, a rival
+/// could claim the key first, and a customer could pass off another's key as her own.
 /// </summary>
 /// <remarks>A consent is not secret, does not expire, and names no cluster. So use a key in only one cluster.</remarks>
 /// <example>
 /// <code>
-/// var text = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "bank").ToString(); // Ada sends this to her bank
+/// var text = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "ada@bank").ToString(); // Ada sends this to her bank
 /// await authority.EnrollAsync(KeyConsent.Parse(text), "ada@bank", ["teller"]);
 /// </code>
 /// </example>
 public sealed class KeyConsent
 {
+    internal const string NameRule =
+        $"A key consents to its whole name, such as ada@bank, or to an organisation, which has {IClientList.NameRule}.";
+
     private readonly SignedName _signed;
 
     private KeyConsent(SignedName signed) => _signed = signed;
@@ -24,26 +27,29 @@ public sealed class KeyConsent
     /// <summary>The id of the key that consents.</summary>
     public ClientId Client => _signed.Key.ClientId;
 
-    /// <summary>A domain, or the name of a member or of another client in the cluster file.</summary>
-    public string Organisation => _signed.Name;
+    /// <summary>The name that the key may get, or the organisation that may only list the key.</summary>
+    public string Name => _signed.Name;
 
     /// <summary>Signs a consent. That needs no connection.</summary>
     /// <param name="key">The key that consents.</param>
-    /// <param name="organisation">The <see cref="Organisation"/>: 1 to 64 letters, digits, dots, dashes and underscores.</param>
+    /// <param name="name">
+    /// The whole name, such as <c>ada@bank</c>. The imported name <c>ada</c> of that domain is written <c>ada@@bank</c>.
+    /// For a key that is only listed, a domain will do, or the name of a member or of another client in the cluster file.
+    /// </param>
     /// <returns>The consent.</returns>
-    /// <exception cref="ArgumentException">An argument is null, or the organisation's name is malformed.</exception>
-    public static KeyConsent Create(KeyPair key, string organisation)
+    /// <exception cref="ArgumentException">An argument is null, or the name is malformed.</exception>
+    public static KeyConsent Create(KeyPair key, string name)
     {
         ArgumentNullException.ThrowIfNull(key);
-        return Of(key.PublicKey, organisation, statement => statement.Sign(key));
+        return Of(key.PublicKey, name, statement => statement.Sign(key));
     }
 
-    internal static KeyConsent Of(PublicKey key, string organisation, Func<SigningInput, byte[]> sign)
+    internal static KeyConsent Of(PublicKey key, string name, Func<SigningInput, byte[]> sign)
     {
-        ArgumentNullException.ThrowIfNull(organisation);
-        return IClientList.IsName(organisation)
-            ? new(new(organisation, key, sign(SigningInput.Consent(organisation))))
-            : throw new ArgumentException($"An organisation's name has {IClientList.NameRule}.", nameof(organisation));
+        ArgumentNullException.ThrowIfNull(name);
+        return IsName(name)
+            ? new(new(name, key, sign(SigningInput.Consent(name))))
+            : throw new ArgumentException(NameRule, nameof(name));
     }
 
     /// <summary>Reads what <see cref="ToString"/> or <c>pbft keys consent</c> has written.</summary>
@@ -55,26 +61,43 @@ public sealed class KeyConsent
             : throw new FormatException("The text is not a key's consent, as 'pbft keys consent' prints it.");
 
     /// <summary>Formats the consent as one word.</summary>
-    /// <returns>The organisation, the public key and the signature, with colons. The last two have 128 hexadecimal digits each.</returns>
+    /// <returns>The name, the public key and the signature, with colons. The last two have 128 hexadecimal digits each.</returns>
     public override string ToString() => _signed.ToString();
 
     internal static bool TryParse(string? text, [NotNullWhen(true)] out KeyConsent? consent)
     {
-        consent = SignedName.TryParse(text) is { } signed && IClientList.IsName(signed.Name) ? new(signed) : null;
+        consent = SignedName.TryParse(text) is { } signed && IsName(signed.Name) ? new(signed) : null;
         return consent is not null;
     }
 
-    /// <summary>Verifies that a key has consented to an organisation. The caller charges for one signature.</summary>
+    internal static bool IsName(string name) =>
+        name.Split('@') switch
+        {
+            [var organisation] => IClientList.IsName(organisation),
+            ([_, _] or [_, "", _]) and [var local, .., var domain] => Domain.IsRole(local) && Domain.IsName(domain),
+            _ => false,
+        };
+
+    /// <summary>Verifies that a key may be listed by an organisation. The caller charges for one signature.</summary>
+    /// <inheritdoc cref="Require" path="/exception"/>
+    internal static void RequireForListing(string? text, ClientId client, string organisation) =>
+        Require(
+            text,
+            client,
+            TryParse(text, out var consent) && consent.Name.Split('@')[^1] == organisation ? consent.Name : organisation
+        );
+
+    /// <summary>Verifies that a key has consented to exactly this name. The caller charges for one signature.</summary>
     /// <exception cref="OperationRejectedException">The text does not prove that.</exception>
-    internal static void Require(string? text, ClientId client, string organisation)
+    internal static void Require(string? text, ClientId client, string name)
     {
         if (
             !TryParse(text, out var consent)
             || consent.Client != client
-            || !SigningInput.Consent(organisation).IsSignedBy(consent._signed.Key, consent._signed.Signature)
+            || !SigningInput.Consent(name).IsSignedBy(consent._signed.Key, consent._signed.Signature)
         )
             throw new OperationRejectedException(
-                $"The key {client} has not consented to {organisation}. Its holder runs 'pbft keys consent FILE {organisation}', or KeyConsent.Create. "
+                $"The key {client} has not consented to {name}. Its holder runs 'pbft keys consent FILE {name}', or KeyConsent.Create. "
                     + "Give the result to the console in place of the client, or to EnrollAsync."
             );
     }

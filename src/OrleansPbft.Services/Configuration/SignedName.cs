@@ -11,10 +11,10 @@ internal sealed record SignedName(string Name, PublicKey Key, byte[] Signature)
     {
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         return
-            text?.Split(':', 3) is [var name, var keyText, { Length: 2 * EnvelopeEncoding.SignatureBytes } digits]
+            text?.Split(':') is [_, .., var keyText, { Length: 2 * EnvelopeEncoding.SignatureBytes } digits]
             && PublicKey.TryParse(keyText, out var key)
             && Convert.FromHexString(digits, signature, out _, out _) == OperationStatus.Done
-            ? new(name, key, signature)
+            ? new(text[..^(keyText.Length + digits.Length + 2)], key, signature) // a name may have colons
             : null;
     }
 

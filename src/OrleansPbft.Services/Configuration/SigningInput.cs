@@ -26,7 +26,7 @@ internal readonly struct SigningInput
     public static SigningInput Possession(string holder) => Of("possess", holder);
 
     /// <summary>The statement of a <see cref="KeyConsent"/>.</summary>
-    public static SigningInput Consent(string organisation) => Of("consent", organisation);
+    public static SigningInput Consent(string name) => Of("consent", name);
 
     /// <summary>
     /// The statement with which an administrator proposes and approves changes. It is valid only until the

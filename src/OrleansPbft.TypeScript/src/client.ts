@@ -46,6 +46,17 @@ export interface CallOptions extends SendOptions {
   readonly id?: string;
 }
 
+/** The name and the roles of a key. */
+export interface ClientInfo {
+  /** The key's id. */
+  readonly id: string;
+  /** Such as `ada@bank`. */
+  readonly name: string;
+  readonly roles: readonly string[];
+  /** True if a server acted for this name before a key got it. What it has set up in grains is still in force. */
+  readonly isMovedFromServer: boolean;
+}
+
 type CallRequest = Pick<Claims, 'read' | 'call'>;
 
 /** The arguments by name, which may be left out if none is required, and the options. */
@@ -131,6 +142,21 @@ export class SigningClient<Api extends Grains = Grains> {
       history: async (query = {}, options) =>
         toPage(await this.#read(builtIn(readHistory, grain, key, query), options)),
     };
+  }
+
+  /**
+   * Reads the name and the roles that grains see for this key. It throws like {@link Grain.read}, also while the key
+   * is not enrolled.
+   */
+  async whoAmI(options?: SendOptions): Promise<Proven<ClientInfo>> {
+    const { value, receipt } = await this.#read(builtIn('WhoAmI'), options);
+    const {
+      id,
+      name,
+      roles,
+      isMovedFromServer = false,
+    } = value as Omit<ClientInfo, 'isMovedFromServer'> & Partial<ClientInfo>;
+    return { value: { id, name, roles, isMovedFromServer }, receipt };
   }
 
   /**

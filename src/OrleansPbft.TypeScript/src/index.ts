@@ -1,4 +1,11 @@
-export { type CallOptions, type Grain, type SendOptions, SigningClient, type SigningClientOptions } from './client.js';
+export {
+  type CallOptions,
+  type ClientInfo,
+  type Grain,
+  type SendOptions,
+  SigningClient,
+  type SigningClientOptions,
+} from './client.js';
 export { Cluster } from './cluster.js';
 export { Commitment, type Opening } from './commitment.js';
 export * from './errors.js';

@@ -61,14 +61,17 @@ export class Signer {
   }
 
   /**
-   * Signs the consent that a domain's authority needs to give this key a name. The text is not secret.
-   * @throws RangeError if the domain's name is malformed.
+   * Signs the consent that a domain's authority needs to give this key one name. The text is not secret.
+   * @param name The whole name, such as `ada@bank`. The imported name `ada` of that domain is written `ada@@bank`.
+   * @throws RangeError if the name is malformed.
    */
-  async createConsent(domain: string): Promise<string> {
-    if (!/^[a-z0-9._-]{1,64}$/.test(domain))
-      throw new RangeError("A domain's name has 1 to 64 small letters, digits, dots, dashes and underscores.");
-    const signature = await this.#sign(toUtf8(`OrleansPbft/1 statement\0consent\0${domain}`));
-    return `${domain}:${toHex(this.#coordinates)}:${toHex(signature)}`;
+  async createConsent(name: string): Promise<string> {
+    if (!/^[\w.:-]{1,64}@@?[a-z0-9._-]{1,64}$/.test(name))
+      throw new RangeError(
+        'Pass the whole name, such as ada@bank. It has ASCII letters, digits and the signs - _ . : and its domain has no capitals.',
+      );
+    const signature = await this.#sign(toUtf8(`OrleansPbft/1 statement\0consent\0${name}`));
+    return `${name}:${toHex(this.#coordinates)}:${toHex(signature)}`;
   }
 
   /**

@@ -32,6 +32,15 @@ test('a token names the cluster, the relay, the call and an expiry', async (cont
   });
 });
 
+test('a user learns her name and roles only from the receipt of her own read', async () => {
+  const own = { id: '1', name: 'ada@bank', roles: ['teller'] };
+  let receipt: ReturnType<typeof fake.receipt> | undefined;
+  const client = await fake.connect((token) => (receipt ??= fake.receipt(token, returned(JSON.stringify(own)))));
+
+  assert.deepEqual((await client.whoAmI()).value, { ...own, isMovedFromServer: false });
+  await assert.rejects(client.whoAmI(), OutcomeUnknownError);
+});
+
 test('a callback may sign in either encoding, but only with the right key', async () => {
   const { publicKey, privateKey } = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, [
     'sign',
@@ -133,7 +142,7 @@ test('wrong input gets an error that says what to do', async () => {
   await assert.rejects(account.call('Note', { text: 'a'.repeat(100_000) }), /Send less/);
   await assert.rejects(account.call('Close', {}, { id: '' }), /1 to 200 characters/);
   await assert.rejects((await fake.connect(() => '')).send('nonsense'), /not the token/);
-  await assert.rejects((await Signer.fromKeyPair(await Signer.generateKeyPair())).createConsent('a:b'), RangeError);
+  await assert.rejects((await Signer.fromKeyPair(await Signer.generateKeyPair())).createConsent('bank'), RangeError);
   for (const args of [1, null]) await assert.rejects(account.call('Withdraw', args), /as an object/);
   // @ts-expect-error: JavaScript can pass the parsed file.
   await assert.rejects(Cluster.parse({}), /JSON.stringify/);

@@ -44,15 +44,15 @@ for (const [name, signer] of Object.entries({
 }
 
 test("this package's consents sign the same statement as those that .NET verifies", async () => {
-  const fresh = await (await Signer.fromKeyPair(keys)).createConsent('bank');
+  const fresh = await (await Signer.fromKeyPair(keys)).createConsent('ada@bank');
   const recorded = vectors.consents.find(({ name }) => name === 'typescript');
   assert.deepEqual(fresh.split(':', 2), recorded?.consent.split(':', 2), `The consent is now ${fresh}`);
 
-  for (const { domain, consent } of vectors.consents) {
+  for (const { to, consent } of vectors.consents) {
     // A signer refuses a callback's signature of any other statement.
     const signer = await Signer.fromCallback(keys.publicKey, () =>
       Promise.resolve(Buffer.from(consent.slice(-128), 'hex')),
     );
-    assert.equal(await signer.createConsent(domain), consent);
+    assert.equal(await signer.createConsent(to), consent);
   }
 });

@@ -16,7 +16,7 @@ import {
 export interface Vectors {
   signer: { jwk: { kty: string; crv: string; x: string; y: string; d: string }; id: string };
   clusters: Record<string, unknown>;
-  consents: { name: string; domain: string; consent: string }[];
+  consents: { name: string; to: string; consent: string }[];
   tokens: { name: string; token: string; valid: boolean }[];
   receipts: {
     name: string;

@@ -61,7 +61,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
 
         await Expect(shown).ToBeEmptyAsync();
         await Expect(Page.Locator("#grain-state")).ToContainTextAsync("supply4500");
-        await Expect(History.First).ToContainTextAsync("by kim@gallery, says dashboard@gallery");
+        await Expect(History.First).ToContainTextAsync("by kim@gallery, says silo@gallery");
         await Expect(Balances.Locator("td"))
             .ToHaveTextAsync(["ada@gallery", "1000", "bob@bank", "1500", "eve@bank", "1000", "sam@gallery", "1000"]);
         await Expect(History.First).ToContainTextAsync("1000 → 1500");
@@ -178,7 +178,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         var gallery = Page.GetByRole(AriaRole.Region, new() { Name = "gallery" });
         await Expect(gallery.Locator("dd .badge")).ToHaveTextAsync(["minter", "registrar"]);
         await Expect(gallery.Locator("td:first-child"))
-            .ToHaveTextAsync(["ada@gallery", "dashboard@gallery", "sam@gallery", "web@gallery"]);
+            .ToHaveTextAsync(["ada@gallery", "sam@gallery", "silo@gallery", "web@gallery"]);
         await gallery.GetByText("Changes of names").ClickAsync();
         await Expect(gallery.Locator("details tbody tr")).ToHaveCountAsync(6);
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-organisations");

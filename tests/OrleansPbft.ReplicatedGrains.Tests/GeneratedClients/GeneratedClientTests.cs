@@ -123,9 +123,8 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         var options = new PbftClientOptions { Key = _authority, RequestTimeout = SafetyNet.Limit };
         var orleans = _silo.Services.GetRequiredService<IClusterClient>();
         await using var authority = await PbftClient.ConnectAsync(options.UseOrleans(orleans), Cancelled);
-        var relay = KeyConsent.Create(_silo.Services.GetRequiredService<CallerKey>().Keys, "bank");
+        var relay = KeyConsent.Create(_silo.Services.GetRequiredService<CallerKey>().Keys, "relay@bank");
         await authority.EnrollAsync(relay, "relay@bank", [], Cancelled);
-        await authority.AllowUsersAsync(relay.Client, new("bank", []), Cancelled);
 
         await Desk("original").Save(new());
         await using var client = await TypeScript.StartAsync("signed-client.js", Address);

@@ -189,7 +189,7 @@ public sealed class HistoryStorageTests
         return grains.Export();
     }
 
-    private static string Import(Type grain, string lines)
+    internal static string Import(Type grain, string lines)
     {
         var path = Path.GetTempFileName();
         try

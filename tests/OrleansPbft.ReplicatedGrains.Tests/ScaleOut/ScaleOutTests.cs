@@ -204,7 +204,12 @@ public sealed class ScaleOutTests : IDisposable
     {
         await liar.Get<IGrainFactory>().GetGrain<IReplicaGrain>(3).SetFault("lie");
         var client = silos[0].Get<PbftClient>();
-        await client.SetRolesAsync(client.Id, "office@theatre", [], Cancelled);
+        await client.EnrollAsync(
+            KeyConsent.Create(ScaleOutCluster.Key, "office@theatre"),
+            "office@theatre",
+            [],
+            Cancelled
+        );
         await client.AllowUsersAsync(client.Id, new UserGrant("theatre", []), Cancelled);
         var board = new SalesBoard();
         var reference = silos[1].Get<IGrainFactory>().CreateObjectReference<ISalesBoard>(board);

@@ -304,9 +304,8 @@ public sealed class RouteTests : IAsyncLifetime
         var relay = new HttpCallRelay(_http, new(address, "/v1/relay"));
         var user = new SigningClient(_userKey, authority.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
         var server = silo.GetRequiredService<SiloClients>().ApplicationKey;
-        await authority.EnrollAsync(KeyConsent.Create(server, "bank"), "server@bank", [], Cancelled);
-        await authority.AllowUsersAsync(server.ClientId, new("bank", []), Cancelled);
-        await authority.EnrollUserAsync(user.CreateConsent("bank"), "ada@bank", [], Cancelled);
+        await authority.EnrollAsync(KeyConsent.Create(server, "server@bank"), "server@bank", [], Cancelled);
+        await authority.EnrollUserAsync(user.CreateConsent("ada@bank"), "ada@bank", [], Cancelled);
         return
         [
             Route.Of("the injected client", silo.GetRequiredService<IPbftClient>().GetGrain<IOdometer>("a")),

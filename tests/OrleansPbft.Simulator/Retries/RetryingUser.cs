@@ -43,9 +43,15 @@ internal sealed class RetryingUser(RetryRun run, UserKind kind)
         }
 
         run.Cluster.Administer(GrainCall.SetRoles($"{_client}", $"server-of-{_name}", []));
-        run.Cluster.Administer(GrainCall.AllowUsers($"{_client}", mayCall ? new("bank", roles) : null));
-        if (kind == UserKind.Signer)
-            run.Cluster.Administer(GrainCall.SetRoles($"{Key.ClientId}", _name, roles, isRelayed: true));
+        if (kind != UserKind.Signer)
+        {
+            run.Cluster.Administer(GrainCall.AllowUsers($"{_client}", mayCall ? new("bank", roles) : null));
+            return;
+        }
+
+        run.Cluster.Administer(GrainCall.SetRoles($"{Key.ClientId}", _name, roles, isRelayed: true));
+        if (!mayCall)
+            run.Cluster.Administer(GrainCall.RemoveRoles($"{_client}"));
     }
 
     public void SetCoins(int coins) =>

@@ -117,7 +117,10 @@ internal sealed class HistoryFeature : CallFeature
         if (key == PeriodsKey)
             ReadPeriods(check.State, check.Classes).Save(check.State);
         return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
-            ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(key)
+            ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(
+                key,
+                onUser: new ClientDirectory(check.State, []).ImportUser
+            )
             : null;
     }
 

@@ -144,8 +144,9 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     }
 
     /// <summary>Checks one row after an import has written all rows, and schedules the expiry of a header's entries.</summary>
+    /// <param name="onUser">Gets the user of each entry that has one, because rc.3 kept no other record of users.</param>
     /// <returns>What is wrong with the row; null if nothing is.</returns>
-    public string? CompleteImport(string key)
+    public string? CompleteImport(string key, Action<string> onUser)
     {
         var header = Header;
         if (
@@ -173,8 +174,10 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
                 : $"the header {_header} counts no such entry.";
         for (var number = header.First; number <= header.Last; number++)
         {
-            if (state.Get<StoredEntry>(KeyOf(header, number)) is null)
+            if (state.Get<StoredEntry>(KeyOf(header, number)) is not { } entry)
                 return $"its entry {number} is missing.";
+            if (entry.Caller?.User is { } user)
+                onUser(user);
         }
 
         state.Put(_header, Reschedule(header with { Due = 0 }));

@@ -8,7 +8,7 @@ internal sealed class OwnerFeature : CallFeature
     private const int MaxOwners = 32;
 
     private static readonly string Limits =
-        $"at most {MaxOwners} strings of at most {ClientDirectory.MaxUserChars} characters";
+        $"at most {MaxOwners} strings of at most {UserName.MaxChars} characters";
 
     public override RowKind[] Rows =>
         [new(OwnerStore.Prefix, OnImport.Copy), new(OwnerStore.PeriodsKey, OnImport.Copy)];
@@ -44,7 +44,7 @@ internal sealed class OwnerFeature : CallFeature
 
     private static bool Fit(string?[] owners) =>
         owners.Length <= MaxOwners
-        && Array.TrueForAll(owners, static owner => owner?.Length is not > ClientDirectory.MaxUserChars);
+        && Array.TrueForAll(owners, static owner => owner?.Length is not > UserName.MaxChars);
 
     private static bool AreEqual(string[]? left, string[]? right) =>
         left is null || right is null ? left == right : left.SequenceEqual(right);

@@ -102,7 +102,7 @@ export class MethodsPanel {
 function explainGrant(client, named, consents) {
   const needsFile = !named && !consents;
   const [domain, consent] = Object.entries(consents ?? {})[0] ?? [named?.domain ?? 'DOMAIN', client];
-  const naming = `set ${needsFile ? `$(pbft keys consent MEMBER-FOLDER ${domain})` : consent} silo@${domain}`;
+  const naming = `set ${needsFile ? `$(pbft keys consent MEMBER-FOLDER silo@${domain})` : consent} silo@${domain}`;
   const commands = [...(named ? [] : [naming]), `users ${client} ${domain} ROLE…`];
   return el('details', {},
     el('summary', {}, `The silo calls ${named ? `as ${named.name}` : 'with a key that has no name'}. To call for a user…`),

@@ -32,7 +32,9 @@ const desk = client.grain('OrderDesk', 'signed');
 const unknown = { name: 'OutcomeUnknownError' };
 
 await rejects(desk.read('Load'), unknown);
-await ask(`enroll ${await signer.createConsent('bank')}`);
+await ask(`enroll ${await signer.createConsent('ada@bank')}`);
+const { value: own } = await client.whoAmI();
+deepEqual(own, { id: signer.id, name: 'ada@bank', roles: [], isMovedFromServer: false });
 
 // Values keep their types and digits.
 const order = (await client.grain('OrderDesk', 'original').read('Load')).value!;

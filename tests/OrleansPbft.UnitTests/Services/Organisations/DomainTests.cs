@@ -44,7 +44,10 @@ public sealed class DomainTests
     [Fact]
     public void Other_members_see_that_an_authority_gave_itself_a_name_of_its_own_domain()
     {
-        _cluster.Call("rival", GrainCall.SetRoles(IdOf("rival"), "saver@rival", ["teller", "teller"]));
+        _cluster.Call(
+            "rival",
+            GrainCall.SetRoles(ConsentOf("rival", "saver@rival"), "saver@rival", ["teller", "teller"])
+        );
         _cluster.Call("rival", GrainCall.RemoveRoles(IdOf("rival")));
         var read = GrainCall.ReadHistory(RoleCalls.HistorySubject, "rival", new() { OldestFirst = true });
 
@@ -119,7 +122,7 @@ public sealed class DomainTests
         Assert.InRange(_cluster.Grains.Values.Size, share / 10, share);
 
         static GrainCall Name(int number) =>
-            GrainCall.SetRoles(ConsentOf($"x/{number}", "rival"), $"{number:d58}@rival", ["teller"]);
+            GrainCall.SetRoles(ConsentOf($"x/{number}", $"{number:d58}@rival"), $"{number:d58}@rival", ["teller"]);
     }
 
     [Theory]

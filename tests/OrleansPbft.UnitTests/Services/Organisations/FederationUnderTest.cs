@@ -93,7 +93,7 @@ internal sealed class FederationUnderTest
 
     public static string IdOf(string key) => $"{Key(key).ClientId}";
 
-    public static string ConsentOf(string key, string organisation) => $"{KeyConsent.Create(Key(key), organisation)}";
+    public static string ConsentOf(string key, string name) => $"{KeyConsent.Create(Key(key), name)}";
 
     public static GrainCall WalletCall(string owner, string method, params string[] arguments) =>
         new(
@@ -133,7 +133,7 @@ internal sealed class FederationUnderTest
     public void Enroll(string name, params string[] roles)
     {
         var domain = Domain.In(name)!;
-        Call(domain, GrainCall.SetRoles(ConsentOf(name, domain), name, roles));
+        Call(domain, GrainCall.SetRoles(ConsentOf(name, name), name, roles));
         Allow(domain, name);
     }
 

@@ -81,7 +81,7 @@ internal sealed class HonestOrganisation
     public void UseRights()
     {
         _cluster.Enroll("new@north", "judge");
-        _cluster.Call("north", GrainCall.SetRoles(IdOf(FormerKey), ImportedName, []));
+        _cluster.Call("north", GrainCall.SetRoles(ConsentOf(FormerKey, $"{ImportedName}@@north"), ImportedName, []));
         _cluster.Call(FormerKey, WalletCall(ImportedName, nameof(IWallet.Withdraw)));
         _cluster.Call("ada@north", WalletCall("ada@north", nameof(IWallet.Withdraw)));
         _cluster.Call(

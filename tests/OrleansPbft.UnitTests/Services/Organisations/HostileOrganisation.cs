@@ -35,6 +35,7 @@ internal sealed class HostileOrganisation
     private readonly Random? _random;
     private readonly Guid _ownRequest;
     private readonly long _ownEntry;
+    private string _sender = "";
     private string _signer = "";
     private int _newKeys;
     private int _tokens;
@@ -100,11 +101,10 @@ internal sealed class HostileOrganisation
             ["KeyValueStore/Delete"] = static () => KeyValueOperation.Delete("key"),
             ["Grains/Method"] = () => Method().Encode(),
             [ForUser] = () => (Method() with { User = User() }).Encode(),
-            [Signed] = () => Sign(Choose("eve@rival", "ada@north"), Method()),
+            [Signed] = () => Sign(Choose("eve@rival", "ada@north"), Method(), _sender),
             ["Grains/Remind"] = static () => GrainCall.Remind.Encode(),
             ["Grains/Answer"] = () => Encode(AnswerOf(Choose(_ownRequest, _victim.Request), Member(), _signer)),
-            ["Grains/SetRoles"] = () =>
-                Encode(GrainCall.SetRoles(Consent(Client(), "rival"), Name(), Roles(), Choose(false, true))),
+            ["Grains/SetRoles"] = () => Encode(SetRoles(Client(), Name())),
             ["Grains/AllowUsers"] = () => Encode(GrainCall.AllowUsers(IdOf(Client()), Grant())),
             ["Grains/RemoveRoles"] = () => Encode(GrainCall.RemoveRoles(IdOf(Client()))),
             ["TransparencyLog/erase"] = () => new EraseBody(Entry()).Encode(),
@@ -121,7 +121,7 @@ internal sealed class HostileOrganisation
     /// <param name="signer">The key that signs a member's statement inside the operation.</param>
     public bool Try(string operation, string sender, string signer, bool isOrdered)
     {
-        _signer = signer;
+        (_sender, _signer) = (sender, signer);
         var bytes = (Reads.GetValueOrDefault(operation) ?? Writes[operation])();
         var result = _cluster.Submit(sender, operation.Split('/')[0], bytes, isOrdered);
         Assert.NotEqual(ExecutionStatus.Failed, result.Status);
@@ -139,7 +139,7 @@ internal sealed class HostileOrganisation
         )
         {
             _cluster.Submit("web@rival", call with { User = new(call.Key, ["judge", "teller"]) });
-            _cluster.Submit("web@rival", GrainCall.Service, Sign("ada@north", call));
+            _cluster.Submit("web@rival", GrainCall.Service, Sign("ada@north", call, "web@rival"));
         }
     }
 
@@ -175,12 +175,12 @@ internal sealed class HostileOrganisation
     private byte[] Encode(GrainCall call) => (_random?.Next(10) == 0 ? call with { User = User() } : call).Encode();
 
     /// <summary>North's user may have been tricked into signing for this organisation's relay.</summary>
-    private byte[] Sign(string signer, GrainCall call)
+    private byte[] Sign(string signer, GrainCall call, string relay)
     {
         using var key = Key(signer).ToECDsa();
         var claims = new CallClaims(
             $"{_cluster.Grains.Cluster}",
-            IdOf("web@rival"),
+            IdOf(relay),
             $"{++_tokens}",
             Expiry: 60,
             IsRead: false,
@@ -208,20 +208,29 @@ internal sealed class HostileOrganisation
 
     private GrainCall Method() => WalletCall(Owner(), Choose(Methods));
 
+    private GrainCall SetRoles(string key, string name) =>
+        GrainCall.SetRoles(
+            Consent(key, KeyConsent.IsName(name) ? name : "rival"),
+            name,
+            Roles(),
+            isRelayed: Choose(false, true),
+            movesUser: Choose(true, false) // its server has acted for the same names
+        );
+
     private AllowClient Allow(string key) => new(IdOf(key), "north", Consent(key, _signer == "rival" ? "rival" : "d"));
 
     /// <summary>Gets a true consent of an own key. For other keys, replays or forges one.</summary>
-    private string Consent(string key, string organisation)
+    private string Consent(string key, string name)
     {
         // The holder of the former key has changed sides, and north's earlier calls with that key must stay north's.
         if (!HonestOrganisation.Keys.Contains(key) || key == HonestOrganisation.FormerKey)
-            return ConsentOf(key, organisation);
-        var overheard = ConsentOf(key, "north");
+            return ConsentOf(key, name);
+        var overheard = ConsentOf(key, "new@north");
         return Choose(
             overheard,
-            overheard.Replace("north", organisation, StringComparison.Ordinal),
+            overheard.Replace("new@north", name, StringComparison.Ordinal),
             IdOf(key),
-            ConsentOf("spare", organisation)
+            ConsentOf("spare", name)
         );
     }
 

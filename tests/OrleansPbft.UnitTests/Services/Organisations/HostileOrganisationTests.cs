@@ -45,6 +45,8 @@ public sealed class HostileOrganisationTests
                 "member",
                 "administrator",
                 "signing user",
+                "customer who enrolls",
+                "relay",
                 "operator's token",
                 "application's token",
                 "founder",
@@ -69,16 +71,15 @@ public sealed class HostileOrganisationTests
         var victim = new HonestOrganisation(cluster);
         var attacker = new HostileOrganisation(cluster, victim, random: null);
         cluster.Allow("rival", "d/admin");
-        cluster.Call(
-            "rival",
-            GrainCall.SetRoles(FederationUnderTest.ConsentOf(sender, "rival"), "sender@rival", ["teller"])
-        );
+        var name = Domain.In(sender) is null ? "sender@rival" : sender;
+        cluster.Call("rival", GrainCall.SetRoles(FederationUnderTest.ConsentOf(sender, name), name, ["teller"]));
 
         var succeeded = attacker.Writes.Keys.Take(1).Where(Succeeds).ToList();
         victim.ApproveProgramAndProposal();
         succeeded.AddRange(attacker.Reads.Keys.Concat(attacker.Writes.Keys.Skip(1)).Where(Succeeds));
 
-        Assert.Equal(Table["client"].Union(Table[kind]).Order(), succeeded.Order());
+        // Each sender has a name, and so can relay.
+        Assert.Equal(Table["client"].Union(Table["relay"]).Union(Table[kind]).Order(), succeeded.Order());
 
         bool Succeeds(string operation) =>
             signers

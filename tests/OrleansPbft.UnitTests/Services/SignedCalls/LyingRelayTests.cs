@@ -138,15 +138,16 @@ public sealed class LyingRelayTests : IDisposable
         );
         _relay.Cluster.Call("north", GrainCall.RemoveRoles($"{_relay.User.Id}"));
         _relay.AssertRefused("not enrolled", token);
-        _relay.Cluster.Call("north", GrainCall.SetRoles($"{_relay.User.Id}", Zoe, ["teller"]));
+        _relay.Cluster.Call("north", GrainCall.SetRoles($"{_relay.User.CreateConsent(Zoe)}", Zoe, ["teller"]));
         _relay.AssertRefused("not enrolled", token);
-        _relay.Cluster.Call("north", GrainCall.AllowUsers(IdOf(Web), users: null));
+        _relay.Cluster.Call("north", GrainCall.RemoveRoles(IdOf(Web)));
         _relay.AssertRefused("may relay no calls", token);
     }
 
     [Fact]
-    public void The_relay_cannot_claim_the_name_of_a_removed_key()
+    public void A_server_with_a_grant_cannot_claim_the_name_of_a_removed_key()
     {
+        _relay.Cluster.Call("north", GrainCall.AllowUsers(IdOf(Web), new("north", [])));
         _relay.Cluster.Call("north", GrainCall.RemoveRoles($"{_relay.User.Id}"));
 
         var result = _relay.Cluster.Submit(Web, WalletCall(Zoe, nameof(IWallet.Withdraw)) with { User = new(Zoe, []) });

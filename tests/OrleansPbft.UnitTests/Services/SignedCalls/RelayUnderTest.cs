@@ -26,13 +26,9 @@ internal sealed class RelayUnderTest : TimeProvider, ICallRelay, IDisposable
         File = Cluster.Configuration.File;
         Behaviour = token => Prove(token);
         User = new(Key, new(File), this, this);
-        foreach (var server in new[] { Web, OtherWeb })
-        {
-            Cluster.Enroll(server, "judge");
-            Cluster.Call("north", GrainCall.AllowUsers(IdOf(server), new("north", [])));
-        }
-
-        Cluster.Call("north", GrainCall.SetRoles($"{User.CreateConsent("north")}", Zoe, ["teller"], isRelayed: true));
+        Cluster.Enroll(Web, "judge");
+        Cluster.Enroll(OtherWeb, "judge");
+        Cluster.Call("north", GrainCall.SetRoles($"{User.CreateConsent(Zoe)}", Zoe, ["teller"], isRelayed: true));
     }
 
     public static GrainCall Deposit => WalletCall(Zoe, nameof(IWallet.Deposit));

@@ -211,7 +211,7 @@ public sealed class SignedCallTests : IDisposable
 
     private ECDsa Enroll(string key, string name)
     {
-        _relay.Cluster.Call("north", GrainCall.SetRoles(ConsentOf(key, "north"), name, ["teller"], isRelayed: true));
+        _relay.Cluster.Call("north", GrainCall.SetRoles(ConsentOf(key, name), name, ["teller"], isRelayed: true));
         return TestMembers.Key(key).ToECDsa();
     }
 }

@@ -31,7 +31,7 @@ public sealed class SignedCallVectorTests
     {
         Assert.True(ClientId.TryParse($"{(await Vectors.Value)["signer"]!["id"]}", out var signer));
         Assert.All(await ListAsync("consents"), vector =>
-            KeyConsent.Require($"{vector["consent"]}", signer, $"{vector["domain"]}")
+            KeyConsent.Require($"{vector["consent"]}", signer, $"{vector["to"]}")
         );
     }
 

@@ -54,8 +54,8 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
             new
             {
                 name = "csharp",
-                domain = "north",
-                consent = $"{relay.User.CreateConsent("north")}",
+                to = Zoe,
+                consent = $"{relay.User.CreateConsent(Zoe)}",
             }
         );
         Add(

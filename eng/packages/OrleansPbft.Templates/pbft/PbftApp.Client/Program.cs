@@ -26,11 +26,11 @@ await File.WriteAllTextAsync("payment.tlog-proof", receipt.ToString());
 await File.WriteAllTextAsync("cluster.json", teller.Cluster.ToJson());
 Console.WriteLine($"\nThe receipt payment.tlog-proof proves this:\n{receipt.Verify(teller.Cluster)}");
 
-// A person's key consents to the bank, whose authority then names it.
+// A person's key consents to its name, and the bank's authority then gives it that name.
 async Task<PbftClient> EnrollAsync(string keyFile, string name, params string[] roles)
 {
     using var key = KeyFile.LoadOrCreate(keyFile);
-    await authority.EnrollAsync(KeyConsent.Create(key, "bank"), name, roles);
+    await authority.EnrollAsync(KeyConsent.Create(key, name), name, roles);
     return await ConnectAsync(keyFile);
 }
 

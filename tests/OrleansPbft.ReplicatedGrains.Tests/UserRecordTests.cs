@@ -1,0 +1,82 @@
+using OrleansPbft.Client;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>The record that a server has written for a user, in a full state and in an import.</summary>
+public sealed class UserRecordTests
+{
+    [Fact]
+    public void The_first_write_for_a_user_can_be_a_deletion_in_a_full_state()
+    {
+        var grains = new ExecutedGrains(typeof(Dossier));
+        var server = ExecutedGrains.Authority;
+        grains.Call(GrainCall.SetRoles($"{server}", "web", []));
+        grains.Call(GrainCall.AllowUsers($"{server}", new("bank", [])));
+        grains.Call(ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Rename), "four"));
+        var shorten = ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Replace), "one") with
+        {
+            User = new("ada@bank", []),
+        };
+
+        grains.Service.Apply(
+            shorten.Encode(),
+            new()
+            {
+                Client = server,
+                IsStateFull = true,
+                Sequence = new(9),
+            }
+        );
+
+        Assert.True(new ClientDirectory(grains.Service.Values, []).HasUser("ada@bank"));
+    }
+
+    [Theory]
+    [InlineData(ClientDirectory.Users)]
+    [InlineData(HistoryStore.Prefix)]
+    public async Task An_import_knows_a_user_from_its_record_or_from_a_history(string missingRows)
+    {
+        var grains = await WriteForAdaAsync();
+
+        var imported = ImportWithout(missingRows, grains);
+
+        Assert.Contains(
+            "MoveUserAsync",
+            Assert.Throws<PbftOperationException>(() => imported.EnrollUser("ada@bank")).Message
+        );
+        imported.EnrollUser("bob@bank");
+    }
+
+    [Fact]
+    public async Task An_import_marks_a_key_that_has_got_the_name_of_a_user_without_a_move()
+    {
+        var old = new ReplicatedGrainTester(typeof(Dossier));
+        old.Import(Without(ClientDirectory.Users, await WriteForAdaAsync()));
+        var ada = old.SignInAs("ada@bank");
+
+        var imported = ImportWithout(ClientDirectory.Users, old);
+
+        imported.Client = ada;
+        Assert.True((await imported.GetOwnRolesAsync(TestContext.Current.CancellationToken))!.IsMovedFromServer);
+    }
+
+    private static async Task<ReplicatedGrainTester> WriteForAdaAsync()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Dossier));
+        grains.SignInAs("web");
+        grains.AllowUsers(new("bank", []));
+        await grains.ForUser(UserTests.User("ada"), "bank").GetGrain<IDossier>("a").Replace("one");
+        return grains;
+    }
+
+    private static string Without(string rows, ReplicatedGrainTester grains) =>
+        string.Join('\n', grains.Export().Split('\n').Where(line => !line.Contains(rows, StringComparison.Ordinal)));
+
+    private static ReplicatedGrainTester ImportWithout(string rows, ReplicatedGrainTester grains)
+    {
+        var imported = new ReplicatedGrainTester(typeof(Dossier));
+        imported.Import(HistoryStorageTests.Import(typeof(Dossier), Without(rows, grains)));
+        return imported;
+    }
+}

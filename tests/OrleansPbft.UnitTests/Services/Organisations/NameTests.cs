@@ -1,0 +1,166 @@
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services.Tests.SignedCalls;
+using OrleansPbft.Simulator.Grains;
+using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
+
+namespace OrleansPbft.Services.Tests.Organisations;
+
+/// <summary>Who can get a name, and how a name passes from a server to a key, and from one key to the next.</summary>
+public sealed class NameTests
+{
+    private const string Web = "web@north";
+    private const string Carol = "carol@north";
+
+    private readonly FederationUnderTest _cluster = new(quotaMiB: 1);
+
+    public NameTests()
+    {
+        _cluster.Enroll(Web);
+        _cluster.Call("north", GrainCall.AllowUsers(IdOf(Web), new("north", [])));
+    }
+
+    [Fact]
+    public void A_key_gets_another_name_only_after_its_name_was_removed_and_with_a_new_consent()
+    {
+        var rename = SetRoles(Web, "www:1@north");
+
+        AssertRefused("remove that name first", "north", rename);
+        _cluster.Call("north", GrainCall.RemoveRoles(IdOf(Web)));
+        AssertRefused("has not consented", "north", GrainCall.SetRoles(IdOf(Web), Web, []));
+        AssertRefused("has not consented", "north", GrainCall.SetRoles(ConsentOf(Web, Web), "www:1@north", []));
+        _cluster.Call("north", rename);
+    }
+
+    [Theory]
+    [InlineData(ImportedName)]
+    [InlineData($"{ImportedName}@north")]
+    [InlineData($"{ImportedName}@@rival")]
+    public void An_imported_name_needs_a_consent_that_means_nothing_else(string other)
+    {
+        _cluster.Call("north", GrainCall.RemoveRoles(IdOf(ImportedName)));
+
+        AssertRefused("FILE old-north@@north", "north", GrainCall.SetRoles(ConsentOf("new", other), ImportedName, []));
+        _cluster.Call("north", GrainCall.SetRoles(ConsentOf("new", "old-north@@north"), ImportedName, []));
+    }
+
+    [Theory]
+    [InlineData("north", true)]
+    [InlineData("rival", false)]
+    public void Only_the_domain_of_a_name_can_list_a_key_with_the_consent_to_that_name(string sender, bool can)
+    {
+        var allow = new AllowClient(IdOf("new"), "new", ConsentOf("new", "rival@north"));
+
+        Assert.Equal(
+            can,
+            _cluster.Submit(sender, IClientList.ServiceName, allow.Encode()).Status == ExecutionStatus.Done
+        );
+    }
+
+    [Theory]
+    [InlineData("ada\uFF20rival")]
+    [InlineData("ada\uFE6Brival")]
+    [InlineData("ada\u202E")]
+    [InlineData("a\u200Bda")]
+    [InlineData("ada\u00A0")]
+    [InlineData("ada\u3164")]
+    [InlineData("ada\U000E0041")]
+    [InlineData("ada\n")]
+    [InlineData(" ada")]
+    [InlineData("ada ")]
+    [InlineData("ada  l")]
+    public void A_name_that_could_pass_for_another_is_refused_unless_it_was_imported(string local)
+    {
+        var call = GrainCall.WhoAmI with { User = new($"{local}@rival", []) };
+        var imported = new FederationUnderTest();
+        imported.Directory.ImportUser(call.User.Name);
+
+        AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, []));
+        AssertRefused("A user's name has", "web@rival", call);
+        imported.Call("web@rival", call);
+    }
+
+    [Theory]
+    [InlineData("Zoë O'Neil@north")]
+    [InlineData("\U00020BB7田@north")]
+    [InlineData("auth0|ada%40example.org@north")]
+    public void A_user_can_have_a_name_in_any_script(string name) =>
+        Assert.Equal(name, WhoAmI(Web, new(name, [])).Name);
+
+    [Fact]
+    public void A_read_or_a_failed_call_of_a_server_does_not_take_a_name()
+    {
+        WhoAmI(Web, new(Carol, []));
+        AssertRefused("the role judge", Web, ForCarol(nameof(IWallet.Seize)) with { Id = "1" });
+
+        _cluster.Enroll(Carol);
+
+        Assert.False(WhoAmI(Carol).IsMovedFromServer);
+    }
+
+    [Fact]
+    public void A_move_shows_to_each_key_of_the_user_and_in_the_history_and_shuts_the_server_out()
+    {
+        _cluster.Call(Web, ForCarol(nameof(IWallet.Withdraw)));
+        var queued = new StoredCaller(IdOf(Web), new(Carol, []));
+        Assert.NotNull(_cluster.Directory.Readmit(queued, listed: null));
+
+        _cluster.Call("north", SetRoles("first", Carol, movesUser: true));
+        _cluster.Call("north", GrainCall.RemoveRoles(IdOf("first")));
+        AssertRefused("only a key can have it again", Web, ForCarol(nameof(IWallet.Withdraw)));
+        _cluster.Enroll(Carol);
+
+        Assert.True(WhoAmI(Carol).IsMovedFromServer);
+        Assert.Null(_cluster.Directory.Readmit(queued, listed: null));
+        var read = GrainCall.ReadHistory(RoleCalls.HistorySubject, "north", new() { OldestFirst = true });
+        var move = HistoryJson.Decode(_cluster.Call("north", read).Span).Entries[^3];
+        Assert.Equal($"{IdOf("first")} {Carol} [] True", string.Join(' ', move.Changes!.Select(static c => c.Value)));
+    }
+
+    [Fact]
+    public void A_full_state_lets_a_key_be_replaced_as_often_as_the_share_of_its_domain_allows()
+    {
+        for (var key = 0; key < 20; key++)
+            _cluster.Submit("rival", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
+        AssertRefused("reached its quota", "north", SetRoles("new", Carol));
+
+        var replaced = Enumerable.Range(0, 200).TakeWhile(Replace).Count();
+
+        Assert.InRange(replaced, 10, 199);
+        AssertRefused("its share of the quota", "north", SetRoles("new", Web));
+
+        bool Replace(int number)
+        {
+            _cluster.Call("north", GrainCall.RemoveRoles(IdOf(number == 0 ? Web : $"x/{number - 1}")));
+            return _cluster.Submit("north", SetRoles($"x/{number}", Web)).Status == ExecutionStatus.Done;
+        }
+    }
+
+    [Fact]
+    public async Task A_signing_user_reads_her_name_and_roles_and_accepts_no_old_answer()
+    {
+        using var relay = new RelayUnderTest();
+        var receipt = "";
+        relay.Behaviour = token => receipt = relay.Prove(token);
+
+        var own = await relay.User.GetOwnRolesAsync(TestContext.Current.CancellationToken);
+
+        Assert.Equal((RelayUnderTest.Zoe, "teller"), (own!.Name, own.Roles.Single()));
+        relay.Behaviour = _ => receipt;
+        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
+            relay.User.GetOwnRolesAsync(TestContext.Current.CancellationToken)
+        );
+    }
+
+    private static GrainCall SetRoles(string key, string name, bool movesUser = false) =>
+        GrainCall.SetRoles(ConsentOf(key, name), name, [], movesUser: movesUser);
+
+    private static GrainCall ForCarol(string method) => WalletCall(Carol, method) with { User = new(Carol, []) };
+
+    private ClientInfo WhoAmI(string key, GrainUser? user = null) =>
+        ServiceJson.Decode<ClientInfo>(_cluster.Call(key, GrainCall.WhoAmI with { User = user }).Span);
+
+    private void AssertRefused(string reason, string key, GrainCall call) =>
+        Assert.Matches($"^Rejected: .*{reason}", $"{_cluster.Submit(key, call)}");
+}
