@@ -133,23 +133,27 @@ public sealed class CallCostTests
     [Fact]
     public void The_records_of_users_are_prefetched()
     {
-        var replica = new CostedReplica(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch));
         var pay = ExecutedGrains.CallOf<CostedAccount>(nameof(ICostedAccount.Pay), 100) with { Key = "1" };
         ReadOnlyMemory<byte>[] payments =
         [
             .. Enumerable.Range(0, 2 * Calls).Select(user => (pay with { User = new($"{user}@bank", []) }).Encode()),
         ];
-        replica.Write([
-            GrainCall.SetRoles($"{CostedReplica.Caller}", "server", []).Encode(),
-            GrainCall.AllowUsers($"{CostedReplica.Caller}", new("bank", [])).Encode(),
-        ]);
-        replica.Write(payments);
-        replica.Restart();
-        replica.Write(payments[..Calls]); // loads the rows that all calls share
 
-        replica.Prefetch(payments[Calls..]);
+        Assert.InRange(RowsRead(prefetched: []) - RowsRead(prefetched: payments[Calls..]), Calls / 2, Calls);
 
-        Assert.InRange(replica.Measure(calls: 1, () => replica.Write(payments[Calls..])).RowsRead, 0, Calls / 2);
+        double RowsRead(ReadOnlyMemory<byte>[] prefetched)
+        {
+            var replica = new CostedReplica(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch));
+            replica.Write([
+                GrainCall.SetRoles($"{CostedReplica.Caller}", "server", []).Encode(),
+                GrainCall.AllowUsers($"{CostedReplica.Caller}", new("bank", [])).Encode(),
+            ]);
+            replica.Write(payments);
+            replica.Restart();
+            replica.Write(payments[..Calls]); // loads the rows that all calls share
+            replica.Prefetch(prefetched);
+            return replica.Measure(calls: 1, () => replica.Write(payments[Calls..])).RowsRead;
+        }
     }
 
     [Fact]

@@ -73,12 +73,11 @@ public sealed class NameTests
     public void A_name_that_could_pass_for_another_is_refused_unless_it_was_imported(string local)
     {
         var call = GrainCall.WhoAmI with { User = new($"{local}@rival", []) };
-        var imported = new FederationUnderTest();
-        imported.Directory.ImportUser(call.User.Name);
 
         AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, []));
         AssertRefused("A user's name has", "web@rival", call);
-        imported.Call("web@rival", call);
+        _cluster.Directory.ImportUser(call.User.Name);
+        AssertDone(_cluster.Submit("web@rival", GrainCall.Service, call.Encode(), isOrdered: false));
     }
 
     [Theory]
