@@ -32,4 +32,7 @@ internal static class ExitCode
 
     /// <summary>The cluster works, but <c>doctor</c> has found something that needs attention.</summary>
     public const int Degraded = 7;
+
+    /// <summary>A receipt is intact, but rests on keys that have been retired.</summary>
+    public const int RetiredKeys = 8;
 }

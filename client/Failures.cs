@@ -33,6 +33,11 @@ internal static class Failures
                     thrown.Fields,
                 }
             ),
+            PbftRetiredKeysException retired => CommandOutput.Error(
+                ExitCode.RetiredKeys,
+                retired.Code,
+                $"{retired.Message} The option for that is {Commands.LedgerCommands.TrustRetiredKeys}."
+            ),
             PbftException other => Of(ExitCode.Failure, other),
             StartFailedException failure => CommandOutput.Error(ExitCode.Failure, "not-started", failure.Lines),
             AuditFailedException failure => CommandOutput.Error(ExitCode.Failure, "audit-failed", failure.Message),

@@ -10,6 +10,8 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>ledger: gets and verifies receipts, and audits the ledger (docs/guides/receipts.md).</summary>
 internal static class LedgerCommands
 {
+    public const string TrustRetiredKeys = "--trust-retired-keys";
+
     private const int MaxHistoryEntries = 100_000;
     private const int MaxShownChars = 200;
     private const int MaxFileBytes = 512 << 20;
@@ -44,7 +46,7 @@ internal static class LedgerCommands
             {
                 var folder = await AuditFolder.OpenAsync(path.FullName, cluster: null, cancelled);
                 receipt = folder.GetReceipt(index);
-                receipt.Verify(folder.Cluster);
+                receipt.Verify(folder.Cluster, trustRetiredKeys: true);
                 whyOmitted =
                     "the folder does not have that. 'ledger audit --bodies' archives the calls that its key may read.";
             }
@@ -74,12 +76,13 @@ internal static class LedgerCommands
         var command = new Command("verify", "Check a receipt, and say what it proves. It needs no network and no key.");
         var file = command.AddArgument<FileInfo>("receipt", "The file with the receipt.");
         var cluster = AddCluster(command);
-        var audit = AddAudit(command, "Trust the checkpoint that an audit has pinned, and no older key.");
+        var audit = AddAudit(command, "Trust the checkpoint that an audit has pinned, and the keys of its epoch.");
+        var retired = AddTrustRetiredKeys(command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             if (parse.Has(audit) && parse.Has(cluster))
                 throw new UsageException("Give either --cluster or --audit.");
-            Func<Receipt, VerifiedReceipt> verify;
+            Func<Receipt, bool, VerifiedReceipt> verify;
             if (parse.GetValue(audit) is { } path)
                 verify = (await AuditFolder.OpenAsync(path.FullName, cluster: null, cancelled)).Verify;
             else
@@ -87,7 +90,7 @@ internal static class LedgerCommands
             var text = await ReadAsync(parse.GetRequiredValue(file), cancelled);
             try
             {
-                var proven = verify(Receipt.Parse(text));
+                var proven = verify(Receipt.Parse(text), parse.GetValue(retired));
                 return CommandOutput.Done(
                     ["The receipt is valid.", .. proven.ToString().Split('\n')],
                     LedgerEntryDocument.Of(proven.Entry),
@@ -108,7 +111,8 @@ internal static class LedgerCommands
             }
         });
 
-        static Func<Receipt, VerifiedReceipt> VerifierOf(ClusterInfo trusted) => receipt => receipt.Verify(trusted);
+        static Func<Receipt, bool, VerifiedReceipt> VerifierOf(ClusterInfo trusted) =>
+            (receipt, trustsRetired) => receipt.Verify(trusted, trustsRetired);
     }
 
     private static object ToJson(SignedCallInfo call) =>
@@ -207,11 +211,14 @@ internal static class LedgerCommands
         var files = command.AddArgument<FileInfo[]>("files", "Two receipts, or checkpoints in folders of audits.");
         files.Arity = new(2, 2);
         var cluster = AddCluster(command);
+        var retired = AddTrustRetiredKeys(command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var trusted = await LoadTrustedAsync(context, parse, cluster, cancelled);
             var both = await Task.WhenAll(
-                parse.GetRequiredValue(files).Select(file => ReadCheckpointAsync(file, trusted, cancelled))
+                parse
+                    .GetRequiredValue(files)
+                    .Select(file => ReadCheckpointAsync(file, trusted, parse.GetValue(retired), cancelled))
             );
             if (Auditor.DescribeFork(both[0], both[1], trusted) is { } fork)
                 throw new AuditFailedException(fork);
@@ -235,11 +242,14 @@ internal static class LedgerCommands
             "List the keys of this receipt's epoch. By default those of the cluster file's last one."
         );
         var cluster = AddCluster(command);
+        var retired = AddTrustRetiredKeys(command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var epoch = await LoadTrustedAsync(context, parse, cluster, cancelled);
             if (parse.GetValue(file) is { } receipt)
-                epoch = (await ReadCheckpointAsync(receipt, epoch, cancelled)).Verify(epoch).Epoch;
+                epoch = (await ReadCheckpointAsync(receipt, epoch, parse.GetValue(retired), cancelled))
+                    .Verify(epoch)
+                    .Epoch;
             var keys = epoch.Membership.Replicas.Select(key => LedgerCheckpoint.FormatVerifierKey(epoch.Id, key));
             var text = Encoding.UTF8.GetBytes(string.Join('\n', keys) + '\n');
             return CommandOutput.Bytes(
@@ -286,6 +296,7 @@ internal static class LedgerCommands
     private static async Task<CertifiedCheckpoint> ReadCheckpointAsync(
         FileInfo file,
         ClusterInfo trusted,
+        bool trustRetiredKeys,
         CancellationToken cancelled
     )
     {
@@ -295,7 +306,9 @@ internal static class LedgerCommands
             var checkpoint = Receipt.IsReceipt(text)
                 ? Receipt.Parse(text).Checkpoint
                 : await AuditFolder.ReadCheckpointAsync(file.FullName, cancelled);
-            checkpoint.Verify(trusted);
+            var (epoch, signers) = checkpoint.Verify(trusted);
+            if (!trustRetiredKeys)
+                trusted.RequireCurrentKeys(epoch, signers);
             return checkpoint;
         }
         catch (InvalidDataException wrong)
@@ -333,7 +346,13 @@ internal static class LedgerCommands
         command.AddOption<FileInfo?>(
             "--cluster",
             "file",
-            $"A {ConfigFolder.Cluster} that you trust: the founding document, or a later one. By default that of --config."
+            $"The newest {ConfigFolder.Cluster}, from a source that you trust. By default that of --config."
+        );
+
+    private static Option<bool> AddTrustRetiredKeys(Command command) =>
+        command.AddFlag(
+            TrustRetiredKeys,
+            "Accept the signatures of keys that were retired since. For your own archive."
         );
 
     private static Option<DirectoryInfo?> AddAudit(Command command, string description) =>

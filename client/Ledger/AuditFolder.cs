@@ -244,24 +244,37 @@ internal sealed class AuditFolder : MerkleLog
     }
 
     /// <summary>
-    /// Verifies a receipt against the pinned checkpoint. The receipt of a later entry is verified starting from
-    /// <see cref="PinnedEpoch"/>, so no older key is trusted.
+    /// Verifies a receipt against the pinned checkpoint. The receipt of a later entry is verified with
+    /// <see cref="PinnedEpoch"/> as the trusted epoch. A copied entry never ages, because the checkpoint was pinned while
+    /// its keys were in use.
     /// </summary>
     /// <exception cref="InvalidDataException">The receipt is not valid.</exception>
     /// <exception cref="UsageException">The entry is older than the first entry of this audit.</exception>
     /// <exception cref="IOException">The folder is damaged.</exception>
-    public VerifiedReceipt Verify(Receipt receipt)
+    public VerifiedReceipt Verify(Receipt receipt, bool trustRetiredKeys = false)
     {
         if (receipt.Index >= Size || receipt.Checkpoint.Note.Origin != Pinned!.Note.Origin)
-            return receipt.Verify(PinnedEpoch);
+            return receipt.Verify(PinnedEpoch, trustRetiredKeys);
         if (receipt.Index < _first)
             throw new UsageException(
                 $"The audit in {_root} began after entry {receipt.Index}, so it cannot check this receipt. Use --cluster."
             );
         var own = Prove(receipt.Index);
         return own.Leaf == receipt.Leaf
-            ? own.WithBody(receipt.Body).Verify(Cluster)
+            ? own.WithBody(receipt.Body).Verify(Cluster, trustRetiredKeys: true)
             : throw new InvalidDataException($"The audited ledger has another entry at {receipt.Index}.");
+    }
+
+    /// <summary>Verifies a checkpoint that the cluster has just signed, so that the audit never goes back to retired keys.</summary>
+    /// <exception cref="InvalidDataException">It is not valid, or was signed before <see cref="PinnedEpoch"/>.</exception>
+    public void RequireNoOlderEpoch(CertifiedCheckpoint signed)
+    {
+        var trusted = PinnedEpoch;
+        var epoch = signed.Verify(trusted).Epoch.Epoch;
+        if (epoch < trusted.Epoch)
+            throw new InvalidDataException(
+                $"The ledger was signed in epoch {epoch}, and this audit has reached epoch {trusted.Epoch}. Give the client the newest cluster file."
+            );
     }
 
     protected override Digest ReadHash(int level, long index) =>

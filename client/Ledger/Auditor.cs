@@ -150,7 +150,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
             cancelled
         );
         var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
-        signed.Verify(folder.PinnedEpoch);
+        folder.RequireNoOlderEpoch(signed);
         folder.Append(leaves.Span);
         if (folder.GetRoot(to) == signed.Note.Root)
         {
@@ -180,6 +180,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
         if (folder.Pinned is not { } pinned)
             return;
         var again = await client.GetReceiptAsync(pinned.Note.Size - 1, cancelled);
+        folder.RequireNoOlderEpoch(again.Checkpoint);
         if (DescribeFork(pinned, again.Checkpoint, folder.Cluster) is not { } fork)
             return;
         var evidence = $"{folder.CheckpointPath}.fork.tlog-proof";

@@ -39,7 +39,7 @@ internal sealed class LyingRelay(PbftClient server, Func<Lie> currentLie) : ICal
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) =>
         _honest.GetIdAsync(cancellationToken);
 
-    public async Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
+    public async Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)
     {
         switch (currentLie())
         {
@@ -67,7 +67,7 @@ internal sealed class LyingRelay(PbftClient server, Func<Lie> currentLie) : ICal
                 return _lastReceipt = await RelayAsync();
         }
 
-        Task<string> RelayAsync() => _honest.SendAsync(token, cancellationToken);
+        Task<string> RelayAsync() => _honest.SendAsync(token, knownEpoch, cancellationToken);
         bool Calls(string method) => (string?)ReadClaims(token)["call"]!["call"] == method;
         bool IsWrite() => !(bool)ReadClaims(token)["read"]!;
     }

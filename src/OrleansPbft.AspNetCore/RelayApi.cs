@@ -37,8 +37,13 @@ internal static class RelayApi
             )
             .WithSummary("The id of this relay, which a signed call must name.");
         routes
-            .MapPost("", (HttpRequest request, CancellationToken cancelled) =>
-                SendAsync(relay.Value, request, cancelled)
+            .MapPost(
+                "",
+                (
+                    HttpRequest request,
+                    [Description("The answer leaves out the certificates that lead to this epoch.")] long? epoch,
+                    CancellationToken cancelled
+                ) => SendAsync(relay.Value, request, epoch ?? 0, cancelled)
             )
             .Accepts<string>(SignedCall.MediaType)
             .Produces<string>(contentType: "text/plain")
@@ -57,7 +62,12 @@ internal static class RelayApi
     public static ProblemHttpResult Problem(int status, string code, string detail) =>
         TypedResults.Problem(detail, statusCode: status, extensions: [new("code", code)]);
 
-    private static async Task<IResult> SendAsync(ICallRelay relay, HttpRequest request, CancellationToken cancelled)
+    private static async Task<IResult> SendAsync(
+        ICallRelay relay,
+        HttpRequest request,
+        long epoch,
+        CancellationToken cancelled
+    )
     {
         var body = (await request.BodyReader.ReadAtLeastAsync(SignedCall.MaxBytes + 1, cancelled)).Buffer;
         var token = body.Length <= SignedCall.MaxBytes ? Encoding.UTF8.GetString(body) : null;
@@ -70,7 +80,7 @@ internal static class RelayApi
             );
         try
         {
-            return TypedResults.Text(await relay.SendAsync(token, cancelled), "text/plain; charset=utf-8");
+            return TypedResults.Text(await relay.SendAsync(token, epoch, cancelled), "text/plain; charset=utf-8");
         }
         catch (PbftException failure)
         {

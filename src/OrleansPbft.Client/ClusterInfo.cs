@@ -1,5 +1,6 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
+using System.Runtime.InteropServices;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -15,7 +16,8 @@ namespace OrleansPbft;
 /// <remarks>
 /// With <see cref="FetchAsync"/>, you trust one silo to name the replicas' keys. To trust no silo, get the cluster file
 /// (<c>cluster.json</c>, the signed history of the cluster's configuration) through another channel, and read it with
-/// <see cref="LoadAsync"/>.
+/// <see cref="LoadAsync"/>. The right <see cref="Id"/> is not enough: a file can leave out later epochs, and retired
+/// keys can sign false ones.
 /// </remarks>
 public sealed class ClusterInfo
 {
@@ -23,6 +25,7 @@ public sealed class ClusterInfo
     internal const string Path = "/v1/cluster";
 
     private readonly string[] _services;
+    private string? _json; // cached, because anybody can ask a silo for it
 
     /// <param name="options">The cluster's options. Only those that concern clients are kept.</param>
     /// <param name="service">The comma-separated names of the services, in the cluster's order.</param>
@@ -45,11 +48,11 @@ public sealed class ClusterInfo
     /// <summary>Describes a cluster during one <see cref="Epoch"/>, from its agreed configuration.</summary>
     internal ClusterInfo(ClusterConfiguration configuration)
         : this(configuration.Membership, configuration.Options, configuration.AllServices) =>
-        (Configuration, Founding) = (configuration, configuration.Epoch == 0 ? configuration : null);
+        (Configuration, History) = (configuration, configuration.Epoch == 0 ? ClusterFile.Of(configuration) : null);
 
     /// <summary>Describes the last epoch of a cluster file.</summary>
     internal ClusterInfo(ClusterFile file)
-        : this(file.Current) => (History, Founding) = (file, file.Founding);
+        : this(file.Current) => History = file;
 
     /// <summary>The public keys of the replicas.</summary>
     internal Membership Membership { get; }
@@ -61,12 +64,13 @@ public sealed class ClusterInfo
     internal ClusterConfiguration? Configuration { get; }
 
     /// <summary>
-    /// The cluster file with all epochs up to the current epoch. Null unless this instance came from such a file.
+    /// All epochs up to this one. Null for a local cluster, and for an epoch that is only proposed. The founders'
+    /// signatures are there only if this instance came from a cluster file.
     /// </summary>
     internal ClusterFile? History { get; }
 
-    /// <summary>The configuration of epoch 0, from which all later epochs can be verified.</summary>
-    internal ClusterConfiguration? Founding { get; init; }
+    /// <summary>The verified certificates of all earlier epochs.</summary>
+    internal ImmutableList<EpochCertificate> Certificates => History?.Certificates ?? [];
 
     /// <summary>
     /// True if the cluster keeps a ledger (<see cref="LedgerClient"/>), and so can prove an operation with a
@@ -116,33 +120,41 @@ public sealed class ClusterInfo
     /// </summary>
     internal ClusterInfo Follow(EpochCertificate[] page) =>
         History is not null ? new(History.WithProven(page))
-        : EpochCertificate.Verify(Configuration!, page) is [.., var newest] ? new(newest) { Founding = Founding }
+        : EpochCertificate.Verify(Configuration!, page) is [.., var newest] ? new(newest)
         : this;
 
     /// <summary>
-    /// Returns the epoch in which a receipt was signed, given the certificates of all earlier epochs.
+    /// Returns the epoch in which a receipt was signed, given the certificates of all earlier epochs. Known epochs are
+    /// never replaced, so retired keys cannot begin a branch, however long it is.
     /// </summary>
-    /// <exception cref="InvalidDataException">
-    /// A certificate is invalid, or the epoch is in the past and this instance has no <see cref="History"/>.
-    /// </exception>
+    /// <exception cref="InvalidDataException">The certificate of an unknown epoch is invalid.</exception>
     internal ClusterInfo GetEpoch(EpochCertificate[] certificates)
     {
         if (certificates.Length == Epoch)
             return this;
-        if (certificates.Length < Epoch)
-        {
-            return History is not null
-                ? new(History.Configurations[certificates.Length])
-                : throw new InvalidDataException(
-                    $"It was signed in epoch {certificates.Length}, and only the keys from epoch {Epoch} on are trusted here. "
-                        + $"Verify it with the cluster's {ConfigFolder.Cluster}, or get the receipt again."
-                );
-        }
-
-        var first = Configuration ?? throw new InvalidDataException("It names epochs, and a local cluster has none.");
+        var known = History ?? throw new InvalidDataException("It names epochs, and a local cluster has none.");
         return new(
-            certificates[(int)Epoch..].Aggregate(first, static (current, certificate) => certificate.Verify(current))
+            certificates.Length < Epoch
+                ? known.UpTo(certificates.Length)
+                : certificates[(int)Epoch..].Aggregate(known, static (file, certificate) => file.With(certificate))
         );
+    }
+
+    /// <summary>
+    /// Requires that the signers of an earlier epoch include f + 1 voting keys of this epoch. One of those is correct,
+    /// even if all retired keys are stolen.
+    /// </summary>
+    /// <exception cref="PbftRetiredKeysException">They include fewer.</exception>
+    internal void RequireCurrentKeys(ClusterInfo signing, ReplicaSet signers)
+    {
+        if (signing.Epoch >= Epoch)
+            return;
+        var current = signers.ToIndexes().Count(i => Membership.Replicas.Contains(signing.Membership.Replicas[i]));
+        if (current <= Cluster.MaxFaulty)
+            throw new PbftRetiredKeysException(
+                $"It was signed in epoch {signing.Epoch}. Only {current} of its signers' keys still vote in epoch {Epoch}, and {Cluster.MaxFaulty + 1} must. "
+                    + "Ask for a new proof, or trust the retired keys if it is from your own archive: see 'pbft docs receipts'."
+            );
     }
 
     /// <summary>Returns display names for replicas: the member's name, or "replica 2" in a local cluster.</summary>
@@ -164,7 +176,8 @@ public sealed class ClusterInfo
             MaxOperationsPerRequest = Options.MaxOperationsPerRequest,
             Parameters = Membership.Parameters.ToHex(),
             Configuration = Configuration?.Settings,
-            Founding = Epoch > 0 ? Founding?.Settings : null,
+            Founding = Epoch > 0 ? History?.Founding.Settings : null,
+            Epochs = Epoch > 0 ? JsonElement.Parse(EpochCertificate.EncodePage([.. Certificates])) : null,
             Replicas =
             [
                 .. Membership.Replicas.Select(
@@ -175,13 +188,14 @@ public sealed class ClusterInfo
 
     /// <summary>Serializes this description in the format of <c>GET /v1/cluster</c>.</summary>
     /// <returns>JSON that <see cref="TryParse"/> and <see cref="LoadAsync"/> accept.</returns>
-    public string ToJson() => JsonSerializer.Serialize(ToDocument(), ClusterDocumentJson.Default.ClusterDocument);
+    public string ToJson() =>
+        _json ??= JsonSerializer.Serialize(ToDocument(), ClusterDocumentJson.Default.ClusterDocument);
 
     /// <summary>Parses and validates a response to <c>GET /v1/cluster</c>.</summary>
     /// <param name="json">The JSON document in UTF-8.</param>
     /// <param name="cluster">The described cluster, or null on failure.</param>
     /// <param name="problem">The error message, or null on success.</param>
-    /// <returns>True if the document is well formed and its cluster id matches its contents.</returns>
+    /// <returns>True if the document is well formed and its id and keys follow from its founding.</returns>
     public static bool TryParse(
         ReadOnlySpan<byte> json,
         [NotNullWhen(true)] out ClusterInfo? cluster,
@@ -282,11 +296,16 @@ public sealed class ClusterInfo
     {
         var current = new ClusterConfiguration(ConfigurationChanges.Of(document.Configuration!));
         var founding = document.Founding is { } first ? new(ConfigurationChanges.Of(first)) : current;
-        var cluster = new ClusterInfo(current) { Founding = founding };
-        RequireId(document, cluster.Id, "configuration belongs");
-        return founding.Membership.Id == cluster.Id
-            ? cluster
-            : throw new InvalidDataException("It lacks the settings with which this cluster was founded.");
+        var certificates = document.Epochs is { } epochs
+            ? EpochCertificate.DecodePage(JsonMarshal.GetRawUtf8Value(epochs))
+            : [];
+        var file = ClusterFile.Of(founding).WithProven(certificates);
+        RequireId(document, file.Id, "founding belongs");
+        return file.Certificates.Count == certificates.Length && file.Current.Digest == current.Digest
+            ? new(file)
+            : throw new InvalidDataException(
+                "Its keys do not follow from its founding. Get it again, from a source that you trust."
+            );
     }
 
     private static void RequireId(ClusterDocument document, ClusterId actual, string subject)

@@ -62,7 +62,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _requests = new(_context, slowUsers);
         _reads = new(_context, slowUsers);
         _polls = new(_context);
-        _receipts = new(this, () => _context, follower.Sources);
+        _receipts = new(this, () => _context);
         follower.Add(Enter);
     }
 

@@ -267,6 +267,14 @@ public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Ex
 }
 
 /// <summary>
+/// A <see cref="Receipt"/> is intact, but too many of the keys that signed it have been retired, and may have been stolen
+/// since. Ask for a new proof. If you know that the receipt is older than any theft, pass <c>trustRetiredKeys</c>.
+/// </summary>
+/// <param name="message">Names the epochs, and counts the keys.</param>
+public sealed class PbftRetiredKeysException(string message)
+    : PbftException("retired-keys", message, mayHaveExecuted: true);
+
+/// <summary>
 /// A subscriber cannot go on from its position, and never will. Either the replicas no longer keep its next events, or
 /// the position is of another history: of another cluster, or of an event that a recovery or a restore has lost.
 /// </summary>

@@ -2,7 +2,6 @@ using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Gateway;
 
@@ -55,7 +54,6 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
             time: null
         )
         {
-            Sources = [(from, _) => GetEpochsAsync(orleans, from)],
             OnFollowed = target.SaveEpoch,
         };
         silo?.OnConnected(connection);
@@ -66,9 +64,6 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
         given
         ?? host?.GetService<IGrainFactory>()
         ?? throw new ArgumentException("This client has no host with Orleans. Pass an IClusterClient to UseOrleans.");
-
-    private static async Task<EpochCertificate[]> GetEpochsAsync(IGrainFactory orleans, long from) =>
-        EpochCertificate.DecodePage(await AskAnyAsync(orleans, gateway => gateway.GetEpochs(from)));
 
     private static async Task<T> AskAnyAsync<T>(IGrainFactory orleans, Func<IGatewayGrain, Task<T>> ask)
     {

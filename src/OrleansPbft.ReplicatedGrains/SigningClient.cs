@@ -34,7 +34,7 @@ public sealed class SigningClient : IPbftClient
 
     /// <summary>Creates a client. Nothing is sent until a grain is called.</summary>
     /// <param name="key">The user's P-256 key, which need not be exportable. The caller disposes of it.</param>
-    /// <param name="trusted">The cluster in any of its epochs, from a source other than the relay.</param>
+    /// <param name="trusted">The cluster in a recent epoch, from a source other than the relay.</param>
     /// <param name="relay">The server that submits the calls.</param>
     /// <param name="time">The clock for the calls' expiry and for the delays between attempts; null for the system's.</param>
     /// <exception cref="ArgumentException">An argument is null, or the key is of another curve.</exception>

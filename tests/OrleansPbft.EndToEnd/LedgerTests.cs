@@ -65,12 +65,20 @@ public sealed class LedgerTests
         var signers = await ProveAgainAsync(bolt, "Bolt");
         Assert.All(signers, static name => Assert.Matches("^replica-[4-7]$", name));
         await VerifyAsync(cluster.PathOf("Bolt"), "Bolt", "--cluster", founding);
-        await VerifyAsync(
+        string[] withNewKeys =
+        [
+            "ledger",
+            "verify",
             cluster.PathOf("Bolt"),
-            "Bolt",
             "--cluster",
-            cluster.PathOf("replica-7", ConfigFolder.Cluster)
+            cluster.PathOf("replica-7", ConfigFolder.Cluster),
+        ];
+        Assert.Contains(
+            "Ask for a new proof",
+            (await Federation.RunAsync(withNewKeys)).Output,
+            StringComparison.Ordinal
         );
+        await RunAsync([.. withNewKeys, "--trust-retired-keys"]);
         await VerifyAsync(cluster.PathOf("Nut"), "Nut", "--audit", copy);
         Assert.Equal(bolt, await FindLastChangeAsync("Bolt"));
         audit.Signal(ProgramProcess.Interrupt);

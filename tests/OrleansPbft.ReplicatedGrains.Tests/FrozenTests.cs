@@ -223,15 +223,15 @@ public sealed class FrozenTests : IDisposable
             PathOf(release, "cluster.json"),
             TestContext.Current.CancellationToken
         );
-        var trusted = new ClusterInfo(cluster.Founding!); // so that the receipts must prove their epochs
+        var trusted = new ClusterInfo(cluster.History!.Founding); // so that the receipts must prove their epochs
 
         Assert.All(["first", "second"], key =>
-            Assert.Contains(
-                $"""Archive["{key}"].File(title: "maps", pages: 2)""",
-                $"{Receipt.Verify(File.ReadAllText(PathOf(release, $"{key}.tlog-proof")), trusted)}",
-                StringComparison.Ordinal
-            )
-        );
+        {
+            var receipt = Receipt.Parse(File.ReadAllText(PathOf(release, $"{key}.tlog-proof")));
+            var call = $"""Archive["{key}"].File(title: "maps", pages: 2)""";
+            Assert.Contains(call, $"{receipt.Verify(trusted)}", StringComparison.Ordinal);
+            Assert.Contains(call, $"{receipt.Verify(cluster, trustRetiredKeys: true)}", StringComparison.Ordinal);
+        });
     }
 
     /// <summary>

@@ -126,6 +126,27 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         Assert.Contains("404. This cluster keeps no ledger", refusal.Message);
     }
 
+    [Fact]
+    public async Task The_epoch_that_a_client_knows_reaches_the_relay_over_HTTP()
+    {
+        await using var app = CreateWebServer(static _ => { });
+        app.MapPbftRelay("/relay", new EchoRelay());
+        await app.StartAsync(Cancelled);
+        using var http = new HttpClient { Timeout = SafetyNet.Limit };
+        var relay = new HttpCallRelay(http, new($"{app.Urls.Single()}/relay"));
+
+        Assert.Equal("token 0", await relay.SendAsync("token", 0, Cancelled));
+        Assert.Equal("token 7", await relay.SendAsync("token", 7, Cancelled));
+    }
+
+    private sealed class EchoRelay : ICallRelay
+    {
+        public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(default(ClientId));
+
+        public Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken) =>
+            Task.FromResult($"{token} {knownEpoch}");
+    }
+
     private static WebApplication CreateWebServer(Action<IServiceCollection> addServices)
     {
         var builder = WebApplication.CreateEmptyBuilder(new());
@@ -161,7 +182,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         await fixture.Auditor.RemoveRolesAsync(server, Cancelled); // other tests share the silo
 
         async Task<string> RefusalOfAsync(string token) =>
-            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, Cancelled))).Message;
+            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, 0, Cancelled))).Message;
     }
 
     /// <summary>The calls go through a gateway, so indexes, receipts and refusals are serialized.</summary>

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
 using System.Text.Json.Serialization;
 
 namespace OrleansPbft;
@@ -53,6 +54,13 @@ public sealed record ClusterDocument
     /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public IReadOnlyDictionary<string, string>? Founding { get; init; }
+
+    /// <summary>
+    /// The certificates that lead from <see cref="Founding"/> to <see cref="Configuration"/>, as in a cluster file.
+    /// Omitted until the configuration has changed.
+    /// </summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public JsonElement? Epochs { get; init; }
 
     /// <summary>The n replicas in the order of their ids.</summary>
     public required ReplicaDocument[] Replicas { get; init; }

@@ -138,10 +138,7 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
             (follower, epoch) => new WebSocketClientTransport(first, epoch, transport, time) { Follower = follower },
             verifier ?? new(new()),
             time
-        )
-        {
-            Sources = [.. _silos.Select(EpochSources.OfSilo)],
-        };
+        );
     }
 
     /// <summary>Saves a new epoch in the folder. If that fails, the next run fetches and verifies it again.</summary>

@@ -52,12 +52,6 @@ internal sealed class EpochFollower : IAsyncDisposable
     /// </summary>
     public Action<ClusterInfo>? OnFollowed { get; init; }
 
-    /// <summary>
-    /// The servers that supply the certificates of earlier epochs, if the connection has no cluster file. A
-    /// <see cref="Receipt"/> includes those certificates, to link its signers to the first configuration.
-    /// </summary>
-    public IReadOnlyList<EpochSource> Sources { get; init; } = [];
-
     /// <summary>Creates a client. Disposing of it leaves this connection open, and the key usable.</summary>
     /// <param name="options">Only the time-outs and limits are used.</param>
     public PbftClient CreateClient(KeyPair keys, PbftClientOptions? options = null) =>

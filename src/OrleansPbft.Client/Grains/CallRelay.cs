@@ -24,7 +24,7 @@ public sealed class CallRelay : ICallRelay
     private readonly ReceiptBatcher _receipts;
     private readonly GenerationalMap<ClientId, bool> _isAdmitted = new(capacity: 65_536);
     private readonly TokenBackoff _backoff;
-    private readonly ConcurrentDictionary<Digest, Lazy<Task<string>>> _tokensInFlight = [];
+    private readonly ConcurrentDictionary<Digest, Lazy<Task<Receipt>>> _tokensInFlight = [];
 
     // Strangers can cause replays, so those do not take the places of the signer's other calls.
     private readonly Dictionary<(ClientId Signer, bool IsReplay), int> _callsInFlight = [];
@@ -48,16 +48,19 @@ public sealed class CallRelay : ICallRelay
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) => Task.FromResult(_id);
 
     /// <inheritdoc/>
-    public async Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
+    public async Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(token);
         var operation = Encoding.UTF8.GetBytes(token);
         var signed = Authenticate(operation);
-        var receipt = _tokensInFlight.GetOrAdd(Digest.Of(operation), digest =>
+        var relaying = _tokensInFlight.GetOrAdd(Digest.Of(operation), digest =>
             new(() => RelayAsync(signed, operation, digest))
         );
         // A signer that hangs up must not free its place while the replicas still work for it.
-        return await receipt.Value.WaitAsync(cancellationToken);
+        var receipt = await relaying.Value.WaitAsync(cancellationToken);
+        // Senders of one token share its receipt, but may know different epochs.
+        var epochs = receipt.Checkpoint.Epochs;
+        return $"{receipt.WithEpochs(epochs[(int)Math.Clamp(knownEpoch, 0, epochs.Length)..])}";
     }
 
     /// <summary>Any other operation than a token would run with the server's own rights.</summary>
@@ -75,7 +78,7 @@ public sealed class CallRelay : ICallRelay
         }
     }
 
-    private async Task<string> RelayAsync(SignedCall signed, byte[] token, Digest digest)
+    private async Task<Receipt> RelayAsync(SignedCall signed, byte[] token, Digest digest)
     {
         var queue = (signed.Signer, _backoff.IsReplay(digest, signed.ExpiresAt));
         try
@@ -87,7 +90,7 @@ public sealed class CallRelay : ICallRelay
                     $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one has ended."
                 );
             var index = _backoff.FindRecent(digest, signed.ExpiresAt) ?? await RecordAsync(signed, token, digest);
-            return $"{await _receipts.GetAsync(index, CancellationToken.None)}";
+            return await _receipts.GetAsync(index, CancellationToken.None);
         }
         finally
         {

@@ -28,15 +28,18 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
 
     /// <inheritdoc/>
     public async Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) =>
-        ClientId.TryParse(FindMember(await HedgeAsync(token: null, cancellationToken), "relay"), out var id)
+        ClientId.TryParse(FindMember(await HedgeAsync(address, token: null, cancellationToken), "relay"), out var id)
             ? id
             : throw new PbftConnectionException($"There is no relay at {address}.", mayHaveExecuted: false);
 
     /// <inheritdoc/>
-    public Task<string> SendAsync(string token, CancellationToken cancellationToken = default)
+    public Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(token);
-        return HedgeAsync(token, cancellationToken);
+        var url = address.OriginalString;
+        if (knownEpoch > 0)
+            url += $"{(url.Contains('?', StringComparison.Ordinal) ? '&' : '?')}epoch={knownEpoch}";
+        return HedgeAsync(new(url, UriKind.RelativeOrAbsolute), token, cancellationToken);
     }
 
     private static string? FindMember(string json, string name)
@@ -61,16 +64,16 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
         );
 
     /// <summary>The first request stays open, because it may only be slow. Each copy replaces the one before.</summary>
-    private async Task<string> HedgeAsync(string? token, CancellationToken cancellationToken)
+    private async Task<string> HedgeAsync(Uri url, string? token, CancellationToken cancellationToken)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         var delay = HedgeAfter + TimeSpan.FromSeconds((token?.Length ?? 0) / SlowLinkBytesPerSecond);
-        var first = RequestAsync(token, ended.Token);
+        var first = RequestAsync(url, token, ended.Token);
         for (var isFirst = true; ; isFirst = false)
         {
             using var replaced = CancellationTokenSource.CreateLinkedTokenSource(ended.Token);
             var due = Task.Delay(delay, Time, replaced.Token);
-            var newest = isFirst ? first : RequestAsync(token, replaced.Token);
+            var newest = isFirst ? first : RequestAsync(url, token, replaced.Token);
             var winner = await Task.WhenAny(first, newest, due);
             if (winner != first && winner.Exception is not null) // a copy has failed, but the first may still succeed
                 winner = await Task.WhenAny(first, due);
@@ -82,9 +85,9 @@ public sealed class HttpCallRelay(HttpClient http, Uri address) : ICallRelay
     }
 
     /// <param name="token">Null to ask for the relay's id.</param>
-    private async Task<string> RequestAsync(string? token, CancellationToken cancellationToken)
+    private async Task<string> RequestAsync(Uri url, string? token, CancellationToken cancellationToken)
     {
-        using var request = new HttpRequestMessage(token is null ? HttpMethod.Get : HttpMethod.Post, address);
+        using var request = new HttpRequestMessage(token is null ? HttpMethod.Get : HttpMethod.Post, url);
         if (token is not null)
             request.Content = new StringContent(token, new MediaTypeHeaderValue(SignedCall.MediaType));
         using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);

@@ -11,8 +11,11 @@ public interface ICallRelay
 
     /// <summary>Submits a signed call. Sending the same token again never executes a write twice.</summary>
     /// <param name="token">The call, as a compact JWS.</param>
+    /// <param name="knownEpoch">
+    /// The answer leaves out the certificates that lead to this epoch, which the sender has. With 0 it is complete.
+    /// </param>
     /// <param name="cancellationToken">Cancels the wait, but not the call.</param>
     /// <returns>The text of the call's <see cref="Receipt"/>, also if the call has failed or was refused.</returns>
     /// <exception cref="PbftException">The relay has refused the token, or has got no receipt.</exception>
-    Task<string> SendAsync(string token, CancellationToken cancellationToken = default);
+    Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default);
 }

@@ -125,10 +125,12 @@ internal sealed class SignedCall
         }
     }
 
+    public bool HasValidSignature() => Verifier.Verify(_hash, _key, _signature) == RejectReason.None;
+
     /// <exception cref="OperationRejectedException">The key in the header has not signed the token.</exception>
     public void RequireSignature()
     {
-        if (Verifier.Verify(_hash, _key, _signature) != RejectReason.None)
+        if (!HasValidSignature())
             throw new OperationRejectedException(
                 "The signature of the call is wrong. The token was changed, or its header has another key."
             );

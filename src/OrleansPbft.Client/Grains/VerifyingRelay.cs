@@ -1,7 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Security.Cryptography;
 using System.Text;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -25,9 +24,9 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
 {
     private readonly Lock _gate = new();
     private readonly SemaphoreSlim _inFlight = new(CallRelay.MaxCallsOfSigner); // a relay refuses more
-    private volatile Chain _newest = new(trusted, [.. trusted.History?.Certificates ?? []]);
+    private volatile ClusterInfo _newest = trusted;
 
-    public ClusterId Cluster => trusted.Id;
+    public ClusterId Cluster => _newest.Id;
 
     public TimeProvider Time => time;
 
@@ -39,20 +38,13 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
         CancellationToken cancellationToken
     )
     {
-        var (known, certificates) = _newest;
-        var receipt = Receipt.Parse(await SendInTurnAsync(token, cancellationToken));
-        // The keys of an epoch that has ended may have been stolen since.
-        if (receipt.Checkpoint.Epochs.Length < known.Epoch)
-            throw new InvalidDataException($"It was signed before epoch {known.Epoch}.");
-        if (certificates.Length < known.Epoch)
-            certificates = VerifyFromFounding(receipt.Checkpoint.Epochs[..(int)known.Epoch]);
-        // The relay's certificates of known epochs are not checked, but whoever gets this receipt may need them.
-        receipt = receipt.WithEpochs([.. certificates, .. receipt.Checkpoint.Epochs[certificates.Length..]]);
+        var known = _newest;
+        var receipt = Complete(Receipt.Parse(await SendInTurnAsync(token, known.Epoch, cancellationToken)), known);
         var epoch = known.GetEpoch(receipt.Checkpoint.Epochs);
         var call = receipt.VerifyEntry(epoch).Entry.Call
             ?? throw new InvalidDataException("Its call was erased or withheld.");
         lock (_gate)
-            _newest = epoch.Epoch > _newest.Certificates.Length ? new(epoch, receipt.Checkpoint.Epochs) : _newest;
+            _newest = epoch.Epoch > _newest.Epoch ? epoch : _newest;
 
         var sent = Encoding.UTF8.GetBytes(token);
         return
@@ -62,26 +54,29 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
             : throw new InvalidDataException("It is the receipt of another call.");
     }
 
-    private async Task<string> SendInTurnAsync(string token, CancellationToken cancellationToken)
+    /// <summary>
+    /// Puts the client's own certificates before the later ones in an answer. So no earlier epoch can have signed it, and
+    /// others can verify the receipt, whatever the relay has sent for the known epochs.
+    /// </summary>
+    private static Receipt Complete(Receipt answer, ClusterInfo known)
+    {
+        var start = known.Certificates is [.., var last] ? last.State.Sequence : 0;
+        return answer.WithEpochs([
+            .. known.Certificates,
+            .. answer.Checkpoint.Epochs.Where(end => end.State.Sequence > start),
+        ]);
+    }
+
+    private async Task<string> SendInTurnAsync(string token, long knownEpoch, CancellationToken cancellationToken)
     {
         await _inFlight.WaitAsync(cancellationToken);
         try
         {
-            return await relay.SendAsync(token, cancellationToken);
+            return await relay.SendAsync(token, knownEpoch, cancellationToken);
         }
         finally
         {
             _inFlight.Release();
         }
     }
-
-    private EpochCertificate[] VerifyFromFounding(EpochCertificate[] certificates) =>
-        new ClusterInfo(trusted.Founding!).GetEpoch(certificates).Membership.Id == trusted.Membership.Id
-            ? certificates
-            : throw new InvalidDataException(
-                $"Its certificates do not lead to the trusted keys of epoch {trusted.Epoch}."
-            );
-
-    /// <param name="Certificates">The verified ones of all earlier epochs. An answer to <c>GET /v1/cluster</c> has none.</param>
-    private sealed record Chain(ClusterInfo Epoch, EpochCertificate[] Certificates);
 }

@@ -52,6 +52,7 @@ public sealed record LedgerEntry(
     }
 
     /// <summary>Unwraps a recorded <see cref="SignedOutcome"/>, whose status would let a failure pass for a success.</summary>
+    /// <exception cref="InvalidDataException">The token's signature is wrong. Not even a quorum can name a signer.</exception>
     internal LedgerEntry WithSignedCall()
     {
         if (
@@ -59,6 +60,8 @@ public sealed record LedgerEntry(
             || SignedCall.TryParse(Call.Operation.Span) is not { } token
         )
             return this;
+        if (!token.HasValidSignature())
+            throw new InvalidDataException("Its call is not signed by the key that it names.");
         var (kind, result, ranAt) = SignedOutcome.Read(Call.Result.Data);
         var signed = new SignedCallInfo(token)
         {

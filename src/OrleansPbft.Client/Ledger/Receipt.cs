@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -54,18 +55,30 @@ public sealed class Receipt
     /// <summary>Parses and verifies a receipt, without using the network.</summary>
     /// <param name="text">The receipt in the format of <see cref="ToString"/>.</param>
     /// <param name="trusted">
-    /// The cluster as read from any version of its cluster file, which must come from a source that you trust
-    /// (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that, in each epoch, the signing keys of at most f
-    /// replicas are ever stolen.
+    /// The cluster as read from its newest cluster file, which must come from a source that you trust
+    /// (<see cref="ClusterInfo.LoadAsync"/>). The proof assumes that at most f voting keys of that epoch, and of each
+    /// later epoch, are stolen.
+    /// </param>
+    /// <param name="trustRetiredKeys">
+    /// True to assume that of the receipt's own epoch too. Use it for receipts from your own archive.
     /// </param>
     /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
     /// <exception cref="InvalidDataException">
     /// The receipt is malformed, was altered, is from another cluster, or lacks a quorum of signatures.
     /// </exception>
-    public static VerifiedReceipt Verify(string text, ClusterInfo trusted) => Parse(text).Verify(trusted);
+    /// <exception cref="PbftRetiredKeysException">
+    /// The receipt is intact, but its signers include fewer than f + 1 voting keys of the trusted epoch.
+    /// </exception>
+    [SuppressMessage(
+        "ApiDesign",
+        "RS0026",
+        Justification = "A static method and an instance method are never ambiguous."
+    )]
+    public static VerifiedReceipt Verify(string text, ClusterInfo trusted, bool trustRetiredKeys = false) =>
+        Parse(text).Verify(trusted, trustRetiredKeys);
 
     /// <summary>Reads the text of a receipt, without verifying it.</summary>
-    /// <returns>The unverified receipt. Call <see cref="Verify(ClusterInfo)"/> before you rely on it.</returns>
+    /// <returns>The unverified receipt. Call <see cref="Verify(ClusterInfo, bool)"/> before you rely on it.</returns>
     /// <exception cref="InvalidDataException">The text is not a well-formed receipt.</exception>
     public static Receipt Parse(string text)
     {
@@ -101,12 +114,19 @@ public sealed class Receipt
     }
 
     /// <summary>Verifies this receipt. It needs no network.</summary>
-    /// <inheritdoc cref="Verify(string, ClusterInfo)"/>
-    public VerifiedReceipt Verify(ClusterInfo trusted)
+    /// <inheritdoc cref="Verify(string, ClusterInfo, bool)"/>
+    [SuppressMessage(
+        "ApiDesign",
+        "RS0026",
+        Justification = "A static method and an instance method are never ambiguous."
+    )]
+    public VerifiedReceipt Verify(ClusterInfo trusted, bool trustRetiredKeys = false)
     {
         ArgumentNullException.ThrowIfNull(trusted);
         var (recorded, epoch, signers) = VerifyEntry(trusted);
         var entry = recorded.WithSignedCall();
+        if (!trustRetiredKeys)
+            trusted.RequireCurrentKeys(epoch, signers);
         return new(entry, trusted.Id, epoch.Epoch, epoch.NamesOf(signers))
         {
             History = HistoryProof.FindPage(entry.Call),
@@ -133,10 +153,13 @@ public sealed class Receipt
         );
     }
 
-    /// <summary>Like <see cref="Verify(ClusterInfo)"/>, without parsing the call.</summary>
+    /// <summary>Like <see cref="Verify(ClusterInfo, bool)"/>, without parsing the call, and with trust in retired keys.</summary>
     internal (LedgerEntry Entry, ClusterInfo Epoch, ReplicaSet Signers) VerifyEntry(ClusterInfo trusted)
     {
-        var (epoch, signers) = Checkpoint.Verify(trusted);
+        // An epoch that had ended before the entry cannot vouch for it. Such a receipt may still be true, because a
+        // relay can withhold the certificate of an epoch that has changed no key. So the entry's own epoch decides.
+        var ended = trusted.Certificates.Skip(Checkpoint.Epochs.Length).TakeWhile(end => end.EndsBefore(Leaf));
+        var (epoch, signers) = (Checkpoint with { Epochs = [.. Checkpoint.Epochs, .. ended] }).Verify(trusted);
         if (MerkleLog.ComputeRoot(Leaf.Hash, Index, Checkpoint.Note.Size, Path) != Checkpoint.Note.Root)
             throw new InvalidDataException(
                 "Its entry is not in the ledger that was signed. Its client, time, index or inclusion proof was changed."
@@ -214,7 +237,7 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
 
     public byte[] EncodeEpochs() => Epochs.Length == 0 ? [] : EpochCertificate.EncodePage(Epochs);
 
-    /// <summary>Verifies the checkpoint, and returns the signers and their epoch.</summary>
+    /// <summary>Verifies the checkpoint, and returns the signers and their epoch. Their keys may be retired.</summary>
     /// <exception cref="InvalidDataException">
     /// The checkpoint is from another cluster, or lacks a quorum of valid signatures.
     /// </exception>

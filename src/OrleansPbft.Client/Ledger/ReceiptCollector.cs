@@ -9,11 +9,7 @@ namespace OrleansPbft.Client;
 /// receipt's entry, and waits for a quorum of signatures of the same root.
 /// </summary>
 /// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
-internal sealed class ReceiptCollector(
-    PbftClient client,
-    Func<ClientContext> current,
-    IReadOnlyList<EpochSource> sources
-) : IAsyncDisposable
+internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> current) : IAsyncDisposable
 {
     /// <summary>
     /// How many receipts are collected at a time. More would not help, because replicas limit a client's reads.
@@ -23,7 +19,6 @@ internal sealed class ReceiptCollector(
     // The next two fields are never disposed of, because cancelled callers may still use them. They hold no OS handles.
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
     private readonly CancellationTokenSource _closed = new();
-    private volatile ClusterFile? _history; // caches the certificates that GetEpochsAsync has fetched
 
     /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
     public async Task<Receipt> CollectAsync(long ledgerIndex, CancellationToken cancellationToken)
@@ -74,7 +69,7 @@ internal sealed class ReceiptCollector(
         while (true)
         {
             var (context, answers) = (current(), new Answers(index));
-            var epochs = await GetEpochsAsync(context, cancellationToken);
+            EpochCertificate[] epochs = [.. context.Info.Certificates];
             var receipt = await PollAsync(
                 context,
                 answers.Commands,
@@ -89,30 +84,6 @@ internal sealed class ReceiptCollector(
             if (receipt is not null)
                 return receipt.WithBody(body);
         }
-    }
-
-    /// <summary>
-    /// Gets the certificates that lead from the cluster's first configuration to the epoch of
-    /// <paramref name="context"/>. They prove that the signers' keys belong to the cluster.
-    /// </summary>
-    private async Task<EpochCertificate[]> GetEpochsAsync(ClientContext context, CancellationToken cancellationToken)
-    {
-        var cluster = context.Info;
-        if (cluster.Epoch == 0)
-            return [];
-        var file = cluster.History ?? _history ?? ClusterFile.Of(cluster.Founding!);
-        while (file.Current.Epoch < cluster.Epoch)
-        {
-            _history = file = await EpochSources.FollowAsync(file, sources, cancellationToken);
-            if (file.Current.Epoch < cluster.Epoch)
-                await Task.Delay(context.Options.RetransmitAfter, context.Time, cancellationToken);
-        }
-
-        if (file.Configurations[(int)cluster.Epoch].Digest != cluster.Configuration!.Digest)
-            throw new PbftFaultyClusterException(
-                $"The cluster has two histories up to epoch {cluster.Epoch}. More than f keys of an earlier epoch have signed both."
-            );
-        return [.. file.Certificates.Take((int)cluster.Epoch)];
     }
 
     /// <summary>

@@ -19,7 +19,7 @@ public enum SignedCallOutcome
     Conflict,
 }
 
-/// <summary>A call in the ledger whose signature by a user the replicas have verified.</summary>
+/// <summary>A call in the ledger whose signature by a user has been verified, by the replicas and by this process.</summary>
 /// <remarks>
 /// A write that is sent again gets another entry and receipt, but does not run again. So count writes by
 /// <see cref="Signer"/>, <see cref="Id"/> and <see cref="Time"/>, which are equal in all of those.

@@ -106,6 +106,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
                 surrogate.Message
             ),
             "no-receipt" => new PbftNoReceiptException(surrogate.LedgerIndex, surrogate.Message),
+            "retired-keys" => new PbftRetiredKeysException(surrogate.Message),
             "not-listed" => new PbftNotListedException(surrogate.Message, surrogate.MayHaveExecuted),
             "rejected" or "failed" or "not-agreed" or "not-executed" or "not-finished" => new PbftOperationException(
                 surrogate.Status,

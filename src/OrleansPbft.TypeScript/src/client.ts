@@ -171,12 +171,12 @@ export class SigningClient<Api extends Grains = Grains> {
     const { cluster, relay } = this.#options;
     const claims = readClaims(token);
     const { aud, jti } = claims;
-    const minEpoch = cluster.epoch;
+    const knownEpoch = cluster.epoch;
     try {
       // A recovery may have lost the call, so the recovered cluster cannot say what became of it.
       if (aud !== cluster.id) throw new Error(`Only the cluster ${aud}, for which it was signed, can tell.`);
-      const receipt = await this.#inFlight.run(() => relay.send(token, signalOf(options)), options.signal);
-      return await verifyOutcome(token, receipt, cluster, minEpoch);
+      const receipt = await this.#inFlight.run(() => relay.send(token, knownEpoch, signalOf(options)), options.signal);
+      return await verifyOutcome(token, receipt, cluster, knownEpoch);
     } catch (cause) {
       if ([CallFailedError, CallIdConflictError, CallExpiredError].some((proven) => cause instanceof proven))
         throw cause;

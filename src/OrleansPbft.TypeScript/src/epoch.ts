@@ -20,6 +20,8 @@ type Settings = ReadonlyMap<string, string>;
 export interface Member {
   readonly name: string;
   readonly votingKey: CryptoKey;
+  /** The voting key's x ‖ y. */
+  readonly coordinates: Bytes;
   /** Names the key in a signed note. */
   readonly keyId: Bytes;
 }
@@ -29,11 +31,22 @@ export interface Epoch {
   readonly id: Bytes;
   readonly members: readonly Member[];
   readonly quorum: number;
+  /** f + 1 members include a correct one. */
+  readonly weakQuorum: number;
   /** Empty in a local cluster. */
   readonly settings: Settings;
   readonly settingsDigest: Bytes;
   /** Proves this epoch from the previous one. Epoch 0 has none. */
   readonly certificate?: object;
+  /** Where the previous epoch ended. Epoch 0 has none. */
+  readonly start?: Position;
+}
+
+/** A place in the agreed order. */
+export interface Position {
+  readonly sequence: bigint;
+  /** Since 1970. */
+  readonly microseconds: bigint;
 }
 
 export const keyIdBytes = 4;
@@ -50,6 +63,9 @@ export async function readFoundingEpoch(founding: unknown): Promise<Epoch> {
   check(settings.get('epoch') === '0', 'The founding document must have the epoch 0.');
   return fromSettings(settings, await digestOf(settings));
 }
+
+export const hasSettings = async (epoch: Epoch, settings: unknown): Promise<boolean> =>
+  areEqual(await digestOf(applyChanges(new Map(), settings)), epoch.settingsDigest);
 
 /** Reads the only epoch of a local cluster from the answer to `GET /v1/cluster`. */
 export function readLocalEpoch({ replicas, parameters }: Record<string, unknown>): Promise<Epoch> {
@@ -82,8 +98,12 @@ export async function followEpoch(current: Epoch, certificate: unknown): Promise
     changes: Object.fromEntries(effective),
     state: { sequence: Number(last.sequence), header: last.header, signatures: last.signatures },
   };
+  const start = {
+    sequence: BigInt(verified.state.sequence),
+    microseconds: new Reader(header, "A state's header").uint64(),
+  };
   // A quorum includes a correct replica, so the new settings have passed the cluster's own rules.
-  return { ...(await fromSettings(settings, digest)), certificate: verified };
+  return { ...(await fromSettings(settings, digest)), certificate: verified, start };
 }
 
 /** Checks that a quorum has signed CHECKPOINT messages for a state, and returns the state's header. */
@@ -167,15 +187,14 @@ async function createEpoch(
   const f = Math.floor((n - 1) / 3);
   check(n > 0 && new Set(listed.map(({ key }) => key)).size === n, 'A cluster needs members with different keys.');
 
-  const keys: Bytes[] = [];
   const members: Member[] = [];
   for (const { name, key } of listed) {
     const coordinates = fromHex(key, keyBytes, `The voting key of ${name}`);
     const votingKey = await importKey(coordinates);
     const keyInfo = new Uint8Array(await subtle().exportKey('spki', votingKey));
-    keys.push(coordinates);
-    members.push({ name, votingKey, keyId: (await sha256(keyInfo)).subarray(0, keyIdBytes) });
+    members.push({ name, votingKey, coordinates, keyId: (await sha256(keyInfo)).subarray(0, keyIdBytes) });
   }
+  const keys = members.map(({ coordinates }) => coordinates);
   const id = await computeId('OrleansPbft/1 membership\0', littleEndian(n, 4), ...keys, settingsDigest);
-  return { id, members, quorum: Math.ceil((n + f + 1) / 2), settings, settingsDigest };
+  return { id, members, quorum: Math.ceil((n + f + 1) / 2), weakQuorum: f + 1, settings, settingsDigest };
 }

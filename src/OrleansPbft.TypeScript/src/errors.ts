@@ -11,6 +11,14 @@ export class VerificationError extends PbftError {
   override readonly name = 'VerificationError';
 }
 
+/**
+ * A receipt is intact, but too many of the keys that signed it have been retired, and may have been stolen since. Ask
+ * for a new proof. If you know that the receipt is older than any theft, pass `trustRetiredKeys`.
+ */
+export class RetiredKeysError extends PbftError {
+  override readonly name = 'RetiredKeysError';
+}
+
 /** The relay could not be reached, or has refused. If a read or `sign` raises this error itself, nothing was signed. */
 export class RelayError extends PbftError {
   override readonly name = 'RelayError';

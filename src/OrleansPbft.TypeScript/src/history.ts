@@ -2,7 +2,7 @@ import { check, fromUtf8 } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { parseObject } from './json.js';
 import type { Proven } from './outcome.js';
-import { verifyReceipt } from './receipt.js';
+import { type VerifyOptions, verifyReceipt } from './receipt.js';
 import { grainService } from './signed-call.js';
 
 /** Selects entries of a grain's history. The default is the newest 50. */
@@ -81,10 +81,17 @@ export const readHistory = 'ReadHistory';
  * Verifies somebody else's proof of entries of a history, without using the network. Check the page's `grain` and
  * `key`. The proof shows only the entries that its reader selected, as they were at the receipt's time.
  * @param text The receipt of a read of the history, from `Grain.history`, .NET or the console.
+ * @param cluster The trusted keys, as for {@link verifyReceipt}.
+ * @param options Whether to trust retired keys.
  * @throws VerificationError if the receipt is not valid, or is that of another call.
+ * @throws RetiredKeysError if it is intact, but too few of its signers' keys are still in use.
  */
-export async function verifyHistoryProof(text: string, cluster: Cluster): Promise<Proven<HistoryPage>> {
-  const receipt = await verifyReceipt(text, cluster);
+export async function verifyHistoryProof(
+  text: string,
+  cluster: Cluster,
+  options?: VerifyOptions,
+): Promise<Proven<HistoryPage>> {
+  const receipt = await verifyReceipt(text, cluster, options);
   const { call, signedCall } = receipt;
   const problem = 'The receipt does not show a successful read of a history.';
   check(call?.service === grainService && call.status === 'done', problem);

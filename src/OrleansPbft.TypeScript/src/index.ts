@@ -12,7 +12,7 @@ export * from './errors.js';
 export { type HistoryEntry, type HistoryPage, type HistoryQuery, verifyHistoryProof } from './history.js';
 export type { GrainsOf } from './openapi.js';
 export type { Proven } from './outcome.js';
-export { type LedgerCall, type VerifiedReceipt, verifyReceipt } from './receipt.js';
+export { type LedgerCall, type VerifiedReceipt, type VerifyOptions, verifyReceipt } from './receipt.js';
 export { HttpRelay, type Relay } from './relay.js';
 export type { Outcome, SignedCall } from './signed-call.js';
 export { type SignCallback, Signer } from './signer.js';

@@ -5,7 +5,7 @@ import type { Cluster } from './cluster.js';
 import { sha256 } from './crypto.js';
 import { CallExpiredError, CallFailedError, CallIdConflictError } from './errors.js';
 import { parseObject } from './json.js';
-import { type VerifiedReceipt, verifyReceipt } from './receipt.js';
+import { type VerifiedReceipt, verifyAnswer } from './receipt.js';
 import { type Claims, grainService, toOutcome } from './signed-call.js';
 
 /** A result, with the receipt that proves it. */
@@ -29,19 +29,17 @@ export function readClaims(token: string): Claims {
 
 /**
  * Returns what a receipt proves that a token has returned.
- * @param minEpoch The newest epoch that was known before the token was sent.
+ * @param knownEpoch The newest epoch that was known before the token was sent.
  * @throws CallFailedError, CallIdConflictError or CallExpiredError if it proves that. Any other error proves nothing.
  */
 export async function verifyOutcome(
   token: string,
   text: string,
   cluster: Cluster,
-  minEpoch: number,
+  knownEpoch: number,
 ): Promise<Proven<unknown>> {
-  const receipt = await verifyReceipt(text, cluster);
+  const receipt = await verifyAnswer(text, cluster, knownEpoch);
   const { call, signedCall } = receipt;
-  // The keys of an ended epoch may have been replaced because they were stolen.
-  check(receipt.epoch >= minEpoch, `The receipt is signed by epoch ${receipt.epoch}, which has ended.`);
   check(call?.service === grainService, 'The receipt shows no call of a grain.');
   check(
     areEqual(call.operation, call.isAbridged ? await sha256(token) : toUtf8(token)),

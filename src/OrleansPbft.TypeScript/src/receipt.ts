@@ -17,6 +17,7 @@ import {
 import type { Cluster } from './cluster.js';
 import { fromDer, isSignedBy, sha256 } from './crypto.js';
 import { type Epoch, keyIdBytes } from './epoch.js';
+import { RetiredKeysError } from './errors.js';
 import { asArray, asCounter, parseJson } from './json.js';
 import { type SignedCall, grainService, isToken, readSignedCall } from './signed-call.js';
 
@@ -46,7 +47,7 @@ export interface LedgerCall {
 
 /** The facts that a receipt proves. */
 export interface VerifiedReceipt {
-  /** The receipt with only verified certificates and signatures, so that any version of the cluster file verifies it. */
+  /** The receipt with only verified certificates and signatures, so that others can verify it from the founding on. */
   readonly text: string;
   /** The id of the cluster. */
   readonly cluster: string;
@@ -68,18 +69,57 @@ export interface VerifiedReceipt {
   readonly signedCall: SignedCall | undefined;
 }
 
+/** Which keys a verification trusts. */
+export interface VerifyOptions {
+  /**
+   * Accepts a receipt that rests on retired keys. That assumes that at most f keys of the receipt's epoch were stolen
+   * before you got the receipt, so use it for your own archive.
+   */
+  readonly trustRetiredKeys?: boolean;
+}
+
 /**
  * Verifies a receipt, without using the network. A valid receipt can also prove that a call has failed.
  * @param text A C2SP `tlog-proof`.
+ * @param cluster The signers must include f + 1 voting keys of its newest epoch, unless they are of a later one.
+ * @param options Whether to trust retired keys.
  * @throws VerificationError if the receipt is malformed, was changed, is of another cluster, or lacks a quorum.
+ * @throws RetiredKeysError if it is intact, but too few of its signers' keys are still in use.
  */
-export async function verifyReceipt(text: string, cluster: Cluster): Promise<VerifiedReceipt> {
-  const { leaf, body, certificates, index, path, checkpoint } = parseReceipt(text);
+export async function verifyReceipt(
+  text: string,
+  cluster: Cluster,
+  options: VerifyOptions = {},
+): Promise<VerifiedReceipt> {
+  return verify(parseReceipt(text), cluster, options);
+}
+
+/**
+ * Verifies a relay's answer, which lacks the certificates of the epochs before `knownEpoch`.
+ * @internal
+ */
+export async function verifyAnswer(text: string, cluster: Cluster, knownEpoch: number): Promise<VerifiedReceipt> {
+  const answer = parseReceipt(text);
+  const certificates = cluster.complete(knownEpoch, answer.certificates);
+  // The signers are of the epoch that was the newest when the call was sent, or of a later one.
+  return verify({ ...answer, certificates }, cluster, { trustRetiredKeys: true });
+}
+
+async function verify(
+  receipt: ReturnType<typeof parseReceipt>,
+  cluster: Cluster,
+  { trustRetiredKeys }: VerifyOptions,
+): Promise<VerifiedReceipt> {
+  const { leaf, body, index, path, checkpoint } = receipt;
+  const { epoch: trustedEpoch, newest: trusted } = cluster;
   check(
     checkpoint.origin === `orleanspbft/${cluster.id}`,
     `The receipt is not of the cluster ${cluster.id}. If that was recovered or founded again, get the new cluster file from its members.`,
   );
 
+  const { bodyDigest, microseconds, ...entry } = readLeaf(leaf);
+  // An epoch that had ended before the entry cannot vouch for it.
+  const certificates = cluster.extendTo({ sequence: entry.sequence, microseconds }, receipt.certificates);
   const epoch = await cluster.follow(certificates);
   const signatures = await findSignatures(checkpoint, epoch);
   const signers = epoch.members.map(({ name }) => name).filter((name) => signatures.has(name));
@@ -89,7 +129,6 @@ export async function verifyReceipt(text: string, cluster: Cluster): Promise<Ver
   );
   check(await isIncluded(leaf, index, path, checkpoint), "The receipt's entry is not in the ledger that was signed.");
 
-  const { bodyDigest, ...entry } = readLeaf(leaf);
   check(body.length === 0 || areEqual(await sha256(body), bodyDigest), "The receipt's call or result was changed.");
   const epochs = certificates.length === 0 ? '' : JSON.stringify(cluster.certificatesUpTo(certificates.length));
   const lines = [
@@ -102,7 +141,18 @@ export async function verifyReceipt(text: string, cluster: Cluster): Promise<Ver
     ...new Set(signatures.values()),
     '',
   ];
-  const called = await readCall(body, entry.time);
+  const time = new Date(Number(microseconds / 1000n));
+  const called = await readCall(body, time);
+  if (certificates.length < trustedEpoch && trustRetiredKeys !== true) {
+    const current = epoch.members.filter(
+      ({ name, coordinates }) =>
+        signatures.has(name) && trusted.members.some((member) => areEqual(member.coordinates, coordinates)),
+    ).length;
+    if (current < trusted.weakQuorum)
+      throw new RetiredKeysError(
+        `The receipt was signed in epoch ${certificates.length}. Only ${current} of its signers' keys still vote in epoch ${trustedEpoch}, and ${trusted.weakQuorum} must. Ask for a new proof, or pass trustRetiredKeys if the receipt is from your own archive.`,
+      );
+  }
   return {
     text: lines.join('\n'),
     cluster: cluster.id,
@@ -110,6 +160,7 @@ export async function verifyReceipt(text: string, cluster: Cluster): Promise<Ver
     signers,
     index,
     ...entry,
+    time,
     ...called,
   };
 }
@@ -203,7 +254,7 @@ function readLeaf(leaf: Bytes) {
   check(reader.number(1) === leafVersion, "The receipt's leaf has an unknown version. Use a newer release.");
   return {
     sequence: reader.uint64(),
-    time: new Date(Number(reader.uint64() / 1000n)),
+    microseconds: reader.uint64(),
     client: toHex(reader.bytes(idBytes)),
     bodyDigest: reader.bytes(digestBytes),
   };

@@ -12,36 +12,42 @@ const slowLinkBytesPerSecond = 4000;
 export interface Relay {
   /** Returns the id of the relay's own key, in 32 hexadecimal digits. Rejects when the signal aborts. */
   getId(signal: AbortSignal): Promise<string>;
-  /** Submits a signed call, and returns the text of a receipt. Rejects when the signal aborts. */
-  send(token: string, signal: AbortSignal): Promise<string>;
+  /**
+   * Submits a signed call, and returns the text of a receipt. Rejects when the signal aborts.
+   * @param token The call, as a compact JWS.
+   * @param knownEpoch The answer leaves out the certificates that lead to this epoch. With 0 it is a complete receipt.
+   * @param signal Ends the wait, but not the call.
+   */
+  send(token: string, knownEpoch: number, signal: AbortSignal): Promise<string>;
 }
 
 /** The relay that `MapPbftRelay` adds to an application, or a silo's `/v1/relay`. */
 export class HttpRelay implements Relay {
-  readonly #url: string | URL;
+  readonly #url: string;
   readonly #options: RequestInit;
 
   /** @param options Passed to `fetch`, for example `headers` with `Authorization`. */
   constructor(url: string | URL, options: Omit<RequestInit, 'method' | 'body' | 'signal'> = {}) {
-    this.#url = url;
+    this.#url = String(url);
     this.#options = options;
   }
 
   async getId(signal: AbortSignal): Promise<string> {
-    return String(parseObject(await this.#hedge({}, signal), "The relay's answer").relay);
+    return String(parseObject(await this.#hedge(this.#url, {}, signal), "The relay's answer").relay);
   }
 
-  send(token: string, signal: AbortSignal): Promise<string> {
+  send(token: string, knownEpoch: number, signal: AbortSignal): Promise<string> {
     const headers = new Headers(this.#options.headers);
     headers.set('Content-Type', 'application/jose');
-    return this.#hedge({ method: 'POST', headers, body: token }, signal);
+    const query = knownEpoch === 0 ? '' : `${this.#url.includes('?') ? '&' : '?'}epoch=${knownEpoch}`;
+    return this.#hedge(this.#url + query, { method: 'POST', headers, body: token }, signal);
   }
 
   /**
    * HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy goes over another
    * connection every 3 s. The first request stays open, because it may only be slow. Each copy replaces the one before.
    */
-  async #hedge(request: RequestInit, signal: AbortSignal): Promise<string> {
+  async #hedge(url: string, request: RequestInit, signal: AbortSignal): Promise<string> {
     const bytes = typeof request.body === 'string' ? request.body.length : 0;
     const delay = hedgeAfterMilliseconds + 1000 * Math.floor(bytes / slowLinkBytesPerSecond);
     const first = new AbortController();
@@ -52,11 +58,11 @@ export class HttpRelay implements Relay {
     if (signal.aborted) abort();
     try {
       return await new Promise((resolve, reject) => {
-        this.#request({ ...request, signal: first.signal }).then(resolve, reject);
+        this.#request(url, { ...request, signal: first.signal }).then(resolve, reject);
         timer = setInterval(() => {
           copy.abort();
           const own = (copy = new AbortController()).signal;
-          this.#request({ ...request, signal: own }).then(resolve, () => {}); // the first may still succeed
+          this.#request(url, { ...request, signal: own }).then(resolve, () => {}); // the first may still succeed
         }, delay);
       });
     } finally {
@@ -67,10 +73,10 @@ export class HttpRelay implements Relay {
     }
   }
 
-  async #request(request: RequestInit): Promise<string> {
-    const response = await fetch(this.#url, { ...this.#options, ...request }).catch((cause: unknown) => {
+  async #request(url: string, request: RequestInit): Promise<string> {
+    const response = await fetch(url, { ...this.#options, ...request }).catch((cause: unknown) => {
       const hint = request.signal?.aborted ? '' : " A page of another origin needs the relay's CORS.";
-      throw new RelayError(`The relay at ${String(this.#url)} did not answer (${String(cause)}).${hint}`, { cause });
+      throw new RelayError(`The relay at ${this.#url} did not answer (${String(cause)}).${hint}`, { cause });
     });
     const { ok, status } = response;
     const text = await readText(response);

@@ -1,8 +1,8 @@
 // The formats are in docs/reference/signed-call-format.md.
 import { base64url } from 'jose';
 import { type Bytes, check, concat, fromUtf8, toHex } from './bytes.js';
-import { computeId } from './crypto.js';
-import type { GrainException } from './errors.js';
+import { computeId, importKey, isSignedBy } from './crypto.js';
+import { type GrainException, VerificationError } from './errors.js';
 import { parseObject } from './json.js';
 
 export const grainService = 'Grains';
@@ -31,7 +31,7 @@ export type Outcome =
   | Readonly<{ outcome: 'expired' | 'conflict' }>;
 
 /**
- * A call whose signature by a user the replicas have verified. A write that is sent again gets another receipt, but
+ * A call whose signature by a user has been verified. A write that is sent again gets another receipt, but
  * does not run again. So count writes by `signer`, `id` and `time`, which are equal in all of those receipts.
  */
 export type SignedCall = Outcome & {
@@ -55,19 +55,19 @@ export type SignedCall = Outcome & {
 /** The base64 of a brace begins with this letter, and no JSON does. */
 export const isToken = (operation: Bytes): boolean => operation[0] === 'e'.charCodeAt(0);
 
-/** Decodes a token to which the replicas have given an outcome, so its shape and signature need no check. */
+/** Reads a token to which the replicas have given an outcome. Not even a quorum can name a user who has not signed. */
 export async function readSignedCall(token: Bytes, result: Bytes, time: Date): Promise<SignedCall> {
-  const [{ jwk }, { jti, read, call }] = fromUtf8(token)
-    .split('.', 2)
-    .map((part): unknown => parseObject(fromUtf8(concat(base64url.decode(part))), "The receipt's token")) as [
-    { jwk: { x: string; y: string } },
-    Claims,
-  ];
+  const {
+    key,
+    claims: { jti, read, call },
+  } = await verifyToken(fromUtf8(token)).catch((cause: unknown) => {
+    throw new VerificationError("The receipt's call is not signed by the key that it names.", { cause });
+  });
   const members = parseObject(fromUtf8(result), "The call's result");
   const { ranAt } = members;
   return {
     ...toOutcome(members),
-    signer: toHex(await computeId(base64url.decode(jwk.x), base64url.decode(jwk.y))),
+    signer: toHex(await computeId(key)),
     id: jti,
     isRead: read,
     grain: call.grain,
@@ -77,6 +77,19 @@ export async function readSignedCall(token: Bytes, result: Bytes, time: Date): P
     time: ranAt === undefined ? time : new Date(Math.floor(Number(ranAt) / 1000)),
     isRepetition: ranAt !== undefined,
   };
+}
+
+async function verifyToken(token: string): Promise<{ key: Bytes; claims: Claims }> {
+  const [header = '', payload = '', signature = ''] = token.split('.');
+  const decode = (part: string) => concat(base64url.decode(part));
+  const read = (part: string): unknown => parseObject(fromUtf8(decode(part)), 'The token');
+  const { jwk } = read(header) as { jwk: { x: string; y: string } };
+  const key = concat(decode(jwk.x), decode(jwk.y));
+  check(
+    await isSignedBy(await importKey(key), decode(signature), concat(`${header}.${payload}`)),
+    'Its signature is wrong.',
+  );
+  return { key, claims: read(payload) as Claims };
 }
 
 export function toOutcome({ outcome, value, message, exception }: Record<string, unknown>): Outcome {

@@ -13,6 +13,9 @@ const integer = (value: number, length: number) =>
   Buffer.from(value.toString(16).padStart(2 * length, '0'), 'hex').reverse();
 const prefixed = (part: Part, length: number) => join(integer(join(part).length, length), part);
 
+/** The time of all entries and epochs, in microseconds. */
+const now = Date.UTC(2030, 0) * 1000;
+
 export const relayId = '0123456789abcdef'.repeat(2);
 
 /** The result of a signed call whose method has returned this JSON. */
@@ -65,8 +68,15 @@ export class FakeCluster {
       cluster: this.id,
     };
     const settings = { ...this.#settings, ...changes, ...links };
-    const sequence = 128;
-    const header = join(Buffer.alloc(120), [1], prefixed(table, 1), Buffer.alloc(16), prefixed(digestOf(settings), 2));
+    const sequence = 128 * (this.certificates.length + 1);
+    const header = join(
+      integer(now, 8),
+      Buffer.alloc(112),
+      [1],
+      prefixed(table, 1),
+      Buffer.alloc(16),
+      prefixed(digestOf(settings), 2),
+    );
     const body = join(
       integer(sequence, 8),
       hash('OrleansPbft/3 state\0', Buffer.alloc(32), integer(sequence, 8), header),
@@ -95,13 +105,7 @@ export class FakeCluster {
       prefixed(isAbridged ? hash(operation) : operation, 4),
       result,
     );
-    const leaf = join(
-      [1],
-      integer(7, 8),
-      integer(Date.UTC(2030, 0) * 1000, 8),
-      Buffer.from(relayId, 'hex'),
-      hash(body),
-    );
+    const leaf = join([1], integer(7, 8), integer(now, 8), Buffer.from(relayId, 'hex'), hash(body));
     const { root, path } = buildTree(
       Array.from({ length: size }, (_, i) => hash([0], i === index ? leaf : [i])),
       index,

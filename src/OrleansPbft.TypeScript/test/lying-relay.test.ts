@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { text as readText } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { Cluster, HttpRelay, OutcomeUnknownError, RelayError, VerificationError, verifyReceipt } from 'orleanspbft';
 import { FakeCluster, editBody, relayId, returned } from './fake-cluster.js';
@@ -16,7 +17,7 @@ const withOtherAmount = (token: string) =>
   );
 
 const lies: Record<string, [(token: string) => string, RegExp]> = {
-  'changes the arguments': [(token) => fake.receipt(withOtherAmount(token), paid), /another call/],
+  'changes the arguments': [(token) => fake.receipt(withOtherAmount(token), paid), /not signed by the key/],
   'shows an abridged receipt of another call': [
     (token) => fake.receipt(withOtherAmount(token), expired, { isAbridged: true }),
     /another call/,
@@ -77,11 +78,31 @@ test('a relay cannot spoil the receipt that the user keeps', async () => {
   const client = await changed.connect((token) => `${changed.receipt(token, paid, { certificates })}— stranger AA==\n`);
   const { changes, state } = changed.replaceKeys();
   const padded = { changes: { ...changes, epoch: 'padding', padding: null }, state, padding: 1 };
-  for (certificates of [[padded], [0]]) {
+  for (certificates of [[padded], [{ state: { sequence: 1 } }], []]) {
     const { text } = (await client.grain('Account', 'ada').call('Close')).receipt;
     assert.doesNotMatch(text + atob(text.split(/\s/)[2] ?? ''), /padding|stranger/);
     assert.equal((await verifyReceipt(text, await Cluster.parse(founding))).epoch, 1);
   }
+});
+
+test('a client names the epoch that it knows, and completes the answer for others', async (context) => {
+  const changed = new FakeCluster();
+  const founding = changed.file;
+  const asked: string[] = [];
+  const address = await serve(context, async (request, response) => {
+    if (request.method === 'GET') return response.end(JSON.stringify({ relay: relayId }));
+    const url = new URL(request.url ?? '', 'http://relay');
+    asked.push(url.search);
+    const certificates = changed.certificates.slice(Number(url.searchParams.get('epoch')));
+    return response.end(changed.receipt(await readText(request), paid, { certificates }));
+  });
+  const client = await changed.connect(new HttpRelay(address));
+  for (const epoch of [1, 2, 3]) {
+    changed.replaceKeys();
+    const { text } = (await client.grain('Account', 'ada').call('Close')).receipt;
+    assert.equal((await verifyReceipt(text, await Cluster.parse(founding))).epoch, epoch);
+  }
+  assert.deepEqual([...new Set(asked)], ['', '?epoch=1', '?epoch=2']);
 });
 
 test('a call from before a recovery stays unknown', async () => {

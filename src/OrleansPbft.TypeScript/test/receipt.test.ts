@@ -20,7 +20,9 @@ for (const release of ['1.0.0-rc.3', '1.0.0-rc.4']) {
     for (const file of [last, JSON.stringify({ ...(JSON.parse(last) as object), epochs: [] })]) {
       const frozen = await Cluster.parse(file);
       const second = await verifyReceipt(readShared(`frozen/${release}/second.tlog-proof`), frozen);
-      const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen);
+      const first = await verifyReceipt(readShared(`frozen/${release}/first.tlog-proof`), frozen, {
+        trustRetiredKeys: true,
+      });
       // The last file has other signatures for the same epochs, which replace those of the receipt.
       const expected = partsOf(readShared(`frozen/${release}/second.tlog-proof`));
       if (file === last) expected[2] = (JSON.parse(last) as { epochs: unknown[] }).epochs.slice(0, second.epoch);

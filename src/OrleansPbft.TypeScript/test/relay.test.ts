@@ -20,7 +20,7 @@ for (const [answering, cause] of [
     );
     const aborted = () => sent.map(({ request }) => request.signal?.aborted);
 
-    const call = new HttpRelay('http://relay.invalid').send('token', new AbortController().signal);
+    const call = new HttpRelay('http://relay.invalid').send('token', 0, new AbortController().signal);
     context.mock.timers.tick(3000);
     context.mock.timers.tick(3000);
     assert.deepEqual(aborted(), [false, true, false]);
@@ -38,7 +38,7 @@ test('a large request is copied later, and outlasts a copy that fails', async (c
   const answers: ((response: Response) => void)[] = [];
   context.mock.method(globalThis, 'fetch', () => new Promise((answer) => answers.push(answer)));
 
-  const call = new HttpRelay('http://relay.invalid').send('t'.repeat(40_000), new AbortController().signal);
+  const call = new HttpRelay('http://relay.invalid').send('t'.repeat(40_000), 0, new AbortController().signal);
   context.mock.timers.tick(13_000);
   assert.equal(answers.length, 2);
   answers[1]?.(new Response('', { status: 503 }));

@@ -27,14 +27,16 @@ public sealed class AuditEpochTests : IDisposable
     [Fact]
     public async Task Keys_that_were_retired_before_the_pinned_checkpoint_prove_no_later_entry()
     {
-        var renewed = Founded.Then(TestMembers.NewVotingKey("a", "new"));
+        var renewed = Founded.Then(TestMembers.NewVotingKey("a", "new")).Then(TestMembers.NewVotingKey("b", "newer"));
         var folder = await AuditFolder.OpenAsync(_folder.FullName, Trusted, TestContext.Current.CancellationToken);
         folder.Append([.. LedgerLeaf.BundlePrefix, .. First.Encode()]);
         folder.Save(Sign(renewed, 1, First.Hash));
 
-        Assert.Equal(1, folder.Verify(ReceiptFrom(renewed)).Epoch);
-        var refusal = Assert.Throws<InvalidDataException>(() => folder.Verify(ReceiptFrom(Founded)));
-        Assert.Contains("only the keys from epoch 1 on are trusted", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(2, folder.Verify(ReceiptFrom(renewed)).Epoch);
+        Assert.Throws<PbftRetiredKeysException>(() => folder.Verify(ReceiptFrom(Founded)));
+        Assert.Equal(0, folder.Verify(ReceiptFrom(Founded), trustRetiredKeys: true).Epoch);
+        folder.RequireNoOlderEpoch(ReceiptFrom(renewed).Checkpoint);
+        Assert.Throws<InvalidDataException>(() => folder.RequireNoOlderEpoch(ReceiptFrom(renewed.UpTo(1)).Checkpoint));
 
         static Receipt ReceiptFrom(ClusterFile file) =>
             new(1, Second, default, [First.Hash], Sign(file, 2, MerkleLog.HashChildren(First.Hash, Second.Hash)));

@@ -19,7 +19,7 @@ const cluster = await Cluster.parse(await (await fetch(`${address}/v1/cluster`))
 const signer = await Signer.fromKeyPair(await Signer.generateKeyPair());
 const silo = new HttpRelay(`${address}/v1/relay`);
 const noTimeout = new AbortController().signal;
-const submit = (token: string) => silo.send(token, noTimeout);
+const submit = (token: string) => silo.send(token, 0, noTimeout);
 const connect = (send: typeof submit) =>
   new SigningClient<GrainsOf<paths>>({
     cluster,

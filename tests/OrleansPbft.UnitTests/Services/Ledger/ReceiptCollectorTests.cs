@@ -167,53 +167,6 @@ public sealed class ReceiptCollectorTests
     }
 
     [Fact]
-    public async Task The_certificates_of_earlier_epochs_are_fetched_page_by_page_and_only_once()
-    {
-        await using var cluster = new ReceiptCluster(Replaced.After(ClusterFile.PageSize), _time);
-
-        Assert.Equal(17, (await cluster.ProveAsync(1)).Epoch);
-        await cluster.GetReceiptAsync(2);
-
-        Assert.Equal([0, 16], cluster.Pages);
-    }
-
-    [Theory]
-    [InlineData("")]
-    [InlineData("null")]
-    [InlineData("[]")]
-    [InlineData("[null]")]
-    [InlineData("""{"version":"\ud800"}""")]
-    [InlineData("""{"\ud800ersion":2}""")]
-    [InlineData("another cluster")]
-    [InlineData("a false certificate")]
-    public async Task A_false_history_is_ignored(string lie)
-    {
-        await using var cluster = new ReceiptCluster(Replaced, _time);
-        var json = lie switch
-        {
-            "another cluster" => System.Text.Encoding.UTF8.GetString(
-                EpochCertificate.EncodePage(Found("wxyz").After(1).PageFrom(0))
-            ),
-            "a false certificate" => System.Text.Encoding.UTF8.GetString(
-                EpochCertificate.EncodePage([Founded.End(Founded.Current.ToMembers("a", "x", "y", "z"), ["a"])])
-            ),
-            _ => lie,
-        };
-        cluster.FirstSource = _ => EpochCertificate.DecodePage(System.Text.Encoding.UTF8.GetBytes(json));
-
-        Assert.Equal(1, (await cluster.ProveAsync(1)).Epoch);
-    }
-
-    [Fact]
-    public async Task Two_histories_of_one_cluster_are_reported()
-    {
-        await using var cluster = new ReceiptCluster(Replaced, _time);
-        cluster.FirstSource = Founded.After(1).PageFrom;
-
-        await Assert.ThrowsAsync<PbftFaultyClusterException>(() => cluster.GetReceiptAsync(1));
-    }
-
-    [Fact]
     public async Task The_new_members_sign_if_the_epoch_ends_during_collection()
     {
         await using var cluster = new ReceiptCluster(Replaced, epoch: 0);

@@ -79,29 +79,9 @@ public sealed class ReceiptTests
 
         foreach (var epoch in Replaced.Configurations)
         {
-            var proven = Receipt.Verify(text, new(epoch));
+            var proven = Receipt.Verify(text, new(Replaced.UpTo(epoch.Epoch)));
             Assert.Equal((Founded.Id, 4, "efg"), (proven.Cluster, proven.Epoch, string.Concat(proven.Signers)));
         }
-    }
-
-    [Fact]
-    public async Task An_old_receipt_verifies_with_a_later_cluster_file_but_not_with_only_later_keys()
-    {
-        var path = Path.GetTempFileName();
-        try
-        {
-            Replaced.Save(path);
-            Assert.Equal(
-                0,
-                Genuine.Verify(await ClusterInfo.LoadAsync(path, TestContext.Current.CancellationToken)).Epoch
-            );
-        }
-        finally
-        {
-            File.Delete(path);
-        }
-
-        AssertRefused("only the keys from epoch 4 on are trusted", Genuine, new(Replaced.Current));
     }
 
     [Fact]

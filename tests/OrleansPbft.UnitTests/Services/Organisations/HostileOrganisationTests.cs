@@ -50,6 +50,7 @@ public sealed class HostileOrganisationTests
                 "operator's token",
                 "application's token",
                 "founder",
+                "retired voting keys",
             ],
             Table.Keys
         );

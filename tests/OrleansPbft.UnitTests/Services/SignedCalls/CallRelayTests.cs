@@ -65,9 +65,9 @@ public sealed class CallRelayTests : IDisposable
     public async Task The_relay_rejects_a_removed_key_itself_after_one_refusal()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);
-        await relay.SendAsync(_relay.Sign(Deposit), Cancelled);
+        await relay.SendAsync(_relay.Sign(Deposit), 0, Cancelled);
         _relay.Cluster.Call("north", GrainCall.RemoveRoles($"{_relay.User.Id}"));
-        await relay.SendAsync(_relay.Sign(Deposit), Cancelled);
+        await relay.SendAsync(_relay.Sign(Deposit), 0, Cancelled);
 
         await AssertRefusedAsync("forbidden", relay, _relay.Sign(Deposit));
     }
@@ -80,13 +80,13 @@ public sealed class CallRelayTests : IDisposable
         var token = _relay.Sign(Deposit);
         var calls = Enumerable
             .Range(0, CallRelay.MaxCallsOfSigner)
-            .Select(_ => relay.SendAsync(_relay.Sign(Deposit), Cancelled))
+            .Select(_ => relay.SendAsync(_relay.Sign(Deposit), 0, Cancelled))
             .ToArray();
 
         await AssertRefusedAsync("busy", relay, token);
         maySign.SetException(new PbftTimeoutException("late", mayHaveExecuted: true));
         await Assert.ThrowsAsync<PbftTimeoutException>(() => Task.WhenAll(calls));
-        await Assert.ThrowsAsync<PbftTimeoutException>(() => relay.SendAsync(token, Cancelled));
+        await Assert.ThrowsAsync<PbftTimeoutException>(() => relay.SendAsync(token, 0, Cancelled));
     }
 
     [Fact]
@@ -96,7 +96,7 @@ public sealed class CallRelayTests : IDisposable
         var relay = ServerClient.RelayOf(_relay, maySign.Task);
         var before = _relay.Cluster.LastEntry;
         var tokens = Enumerable.Repeat(_relay.Sign(Deposit), 100).Append(_relay.Sign(Deposit));
-        var calls = tokens.Select(token => relay.SendAsync(token, Cancelled)).ToArray();
+        var calls = tokens.Select(token => relay.SendAsync(token, 0, Cancelled)).ToArray();
         maySign.SetResult();
 
         Assert.Equal(2, (await Task.WhenAll(calls)).Distinct().Count());
@@ -110,7 +110,7 @@ public sealed class CallRelayTests : IDisposable
         var relay = ServerClient.RelayOf(_relay, maySign.Task);
         var old = Enumerable.Range(0, CallRelay.MaxCallsOfSigner).Select(_ => _relay.Sign(Deposit)).ToArray();
         _relay.Cluster.Wait(TimeSpan.FromHours(1));
-        var calls = old.Append(_relay.Sign(Deposit)).Select(token => relay.SendAsync(token, Cancelled)).ToArray();
+        var calls = old.Append(_relay.Sign(Deposit)).Select(token => relay.SendAsync(token, 0, Cancelled)).ToArray();
         maySign.SetResult();
 
         await Task.WhenAll(calls);
@@ -135,12 +135,14 @@ public sealed class CallRelayTests : IDisposable
         Assert.Equal(SignedCallOutcome.Expired, await OutcomeAsync());
 
         async Task<SignedCallOutcome> OutcomeAsync() =>
-            Receipt.Verify(await relay.SendAsync(token, Cancelled), new(_relay.File)).Entry.Call!.SignedCall!.Outcome;
+            Receipt
+                .Verify(await relay.SendAsync(token, 0, Cancelled), new(_relay.File))
+                .Entry.Call!.SignedCall!.Outcome;
     }
 
     private static async Task AssertRefusedAsync(string code, CallRelay relay, string token) =>
         Assert.Equal(
             code,
-            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, Cancelled).InTime())).Code
+            (await Assert.ThrowsAsync<PbftRefusedException>(() => relay.SendAsync(token, 0, Cancelled).InTime())).Code
         );
 }

@@ -31,7 +31,7 @@ public sealed class HttpCallRelayTests
         using var http = new HttpClient(handler);
         var relay = new HttpCallRelay(http, new("http://relay.invalid")) { Time = time };
 
-        var call = relay.SendAsync("token", TestContext.Current.CancellationToken);
+        var call = relay.SendAsync("token", 0, TestContext.Current.CancellationToken);
         List<Exchange> sent = [await handler.NextAsync()];
         for (var i = 0; i < 2; i++)
         {
@@ -56,7 +56,7 @@ public sealed class HttpCallRelayTests
         using var http = new HttpClient(handler);
         var relay = new HttpCallRelay(http, new("http://relay.invalid")) { Time = time };
 
-        var call = relay.SendAsync(new('t', 40_000), TestContext.Current.CancellationToken);
+        var call = relay.SendAsync(new('t', 40_000), 0, TestContext.Current.CancellationToken);
         var first = await handler.NextAsync();
         time.Advance(TimeSpan.FromSeconds(12));
         Assert.False(handler.HasNext);
@@ -73,7 +73,11 @@ public sealed class HttpCallRelayTests
     {
         using var handler = new RefusingHandler(answer, length);
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
-        await new HttpCallRelay(http, new("http://relay.invalid")).SendAsync("", TestContext.Current.CancellationToken);
+        await new HttpCallRelay(http, new("http://relay.invalid")).SendAsync(
+            "",
+            0,
+            TestContext.Current.CancellationToken
+        );
     }
 
     private sealed record Exchange(string Body, TaskCompletionSource<string> Answer);

@@ -180,7 +180,7 @@ public sealed class LyingRelayTests : IDisposable
         foreach (var wallet in new[] { _relay.Wallet, informed.GetGrain<IWallet>(Zoe) })
         {
             var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(wallet.Deposit);
-            Assert.Equal("It was signed before epoch 1.", unknown.InnerException?.Message);
+            Assert.Equal("Only 2 members of epoch 1 have signed it, and 3 must.", unknown.InnerException?.Message);
         }
     }
 
@@ -191,17 +191,9 @@ public sealed class LyingRelayTests : IDisposable
         var change = TestMembers.NewVotingKey("a", "a/next");
         _relay.File = founding.Then(change);
         var withFile = new SigningClient(_relay.Key, new(_relay.File), _relay, _relay);
-        var withKeys = new SigningClient(
-            _relay.Key,
-            new(_relay.File.Current) { Founding = founding.Current },
-            _relay,
-            _relay
-        );
-        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => DepositAsync(withKeys, Spoil));
-        await DepositAsync(withKeys, token => _relay.Prove(token));
         await DepositAsync(_relay.User, token => _relay.Prove(token));
 
-        foreach (var user in new[] { withFile, withKeys, _relay.User })
+        foreach (var user in new[] { withFile, _relay.User })
             Assert.Equal(1, Receipt.Verify($"{await DepositAsync(user, Spoil)}", new(founding)).Epoch);
 
         string Spoil(string token) => $"{_relay.ReceiptOf(token).WithEpochs([founding.End(change, signers: ["d"])])}";
@@ -296,7 +288,7 @@ public sealed class LyingRelayTests : IDisposable
 
         public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(new ClientId(1));
 
-        public Task<string> SendAsync(string token, CancellationToken cancellationToken)
+        public Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken)
         {
             Tokens.Enqueue(token);
             return Answer.Task;

@@ -134,7 +134,7 @@ internal sealed class RelayUnderTest : TimeProvider, ICallRelay, IDisposable
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) =>
         Task.FromResult(TestMembers.Key(Web).ClientId);
 
-    public Task<string> SendAsync(string token, CancellationToken cancellationToken) =>
+    public Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken) =>
         Task.FromResult(Behaviour(LastToken = token));
 
     public void Dispose() => Key.Dispose();

@@ -135,7 +135,7 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
         var honest = ServerClient.RelayOf(relay, maySign.Task);
         var tokens = Enumerable.Range(0, 8).Select(_ => relay.Sign(Deposit)).ToArray();
         var receipts = Task.WhenAll(
-            tokens.Select(async token => (token, Receipt: Receipt.Parse(await honest.SendAsync(token))))
+            tokens.Select(async token => (token, Receipt: Receipt.Parse(await honest.SendAsync(token, 0))))
         );
         maySign.SetResult();
         var (sent, receipt) = (await receipts).First(static call =>

@@ -30,14 +30,11 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     {
         (_file, Ledger) = (file, new LedgerUnderTest().Fill(3));
         Follower = new(
-            new(file.Configurations[epoch ?? file.Certificates.Count]) { Founding = file.Founding },
+            new(file.UpTo(epoch ?? file.Certificates.Count)),
             (_, cluster) => Connect(cluster.Configuration!),
             new(new()),
             time
-        )
-        {
-            Sources = [(from, _) => Task.FromResult(FirstSource(from)), (from, _) => Task.FromResult(PageFrom(from))],
-        };
+        );
         Client = new(Follower, TestMembers.Key(key), time is null ? Eager : new(), time);
     }
 
@@ -51,12 +48,6 @@ internal sealed class ReceiptCluster : IAsyncDisposable
 
     /// <summary>Returns a replica's reply to a read; null for none. The replicas are asked in their order.</summary>
     public Func<Question, byte[]?> Behaviour { get; set; } = static question => question.Answer();
-
-    /// <summary>What the first of two silos answers when it is asked for certificates. The second one is correct.</summary>
-    public Func<long, EpochCertificate[]> FirstSource { get; set; } = static _ => [];
-
-    /// <summary>The starting epochs of the certificate pages that were requested from the second silo.</summary>
-    public ConcurrentQueue<long> Pages { get; } = [];
 
     /// <summary>What the replicas were asked.</summary>
     public ConcurrentQueue<Question> Questions { get; } = [];
@@ -72,12 +63,6 @@ internal sealed class ReceiptCluster : IAsyncDisposable
     {
         await Client.DisposeAsync();
         await Follower.DisposeAsync();
-    }
-
-    private EpochCertificate[] PageFrom(long epoch)
-    {
-        Pages.Enqueue(epoch);
-        return _file.PageFrom(epoch);
     }
 
     private ScriptedTransport Connect(ClusterConfiguration epoch)
