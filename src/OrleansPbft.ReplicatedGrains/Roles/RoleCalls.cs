@@ -17,12 +17,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
 
     private const string NoDomain = HistoryText.NoDomain;
 
-    // What a change counts for without its roles: its entry in the history, the client's rows, and their later removal.
-    private const int BytesPerChange = 2048;
-
-    // A role can be in a client's own list and in its grant, both in the entry and in the client's row.
-    private const int CopiesOfRole = 4;
-    private const int BytesAroundRole = 4;
+    // Exceeds what the last batch before a full state can add, with the default options.
+    private const int ReserveBytes = 2 << 20;
 
     private readonly ClientDirectory _clients = transaction.Clients;
     private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
@@ -189,25 +185,13 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             : throw new UnauthorizedAccessException($"The key {client} does not belong to {domain.Name}. {advice}");
     }
 
-    /// <summary>
-    /// Keeps a member's authority from filling the state with a history that nobody can delete. The domains have equal
-    /// shares of half of the quota. Each change counts as the largest that the domain's roles allow.
-    /// </summary>
-    private void RequireRoom(Domain domain)
-    {
-        var bytesPerChange =
-            BytesPerChange + (CopiesOfRole * domain.Roles.Sum(static role => role.Length + BytesAroundRole));
-        var limit = transaction.Call!.Runner.Options.MaxStateBytes / 2 / _authority.Domains.Length / bytesPerChange;
-        if (new HistoryStore(transaction.State, new(HistorySubject, domain.Name)).Header.Last >= limit)
-            throw new OperationRejectedException(
-                $"The domain {domain.Name} has made the {limit} changes that fit its share of the quota, so it can only remove names. The members can raise MaxStateMiB."
-            );
-    }
+    /// <summary>True while a member may replace keys beyond its share of the quota. Nobody can delete that history.</summary>
+    private bool HasRoomToReplace() =>
+        transaction.Ordered.Context is not { Quota: { } quota, Member: { } member }
+        || quota.Growth.GetValueOrDefault(member) < quota.Limit + ReserveBytes + (quota.Limit / 32);
 
     private ClientInfo? Replace(string method, Domain? domain, ClientId client, ClientInfo? before, ClientInfo? after)
     {
-        if (after is not null && domain is { Member: not null })
-            RequireRoom(domain);
         var isReplacement = before is null && after is not null && _clients.IsOfKey(after.Name);
         var revision = transaction.State.Revision;
         if (after is null)
@@ -223,8 +207,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             );
 
         // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
-        // A lost key must not stay lost either. RequireRoom limits how often keys are replaced.
-        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after) || isReplacement;
+        // A lost key must not stay lost either.
+        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after) || (isReplacement && HasRoomToReplace());
         return _clients.Find(client);
     }
 }

@@ -108,18 +108,16 @@ public sealed class DomainTests
     [Fact]
     public void A_domain_that_has_used_its_share_of_the_quota_can_only_remove_names()
     {
-        var share =
-            _cluster.Configuration.Current.Options.MaxStateBytes / 2 / _cluster.Grains.RoleAuthority.Domains.Length;
         var named = Enumerable
-            .Range(0, 200)
+            .Range(0, 1000)
             .TakeWhile(number => _cluster.Submit("rival", Name(number)).Status == ExecutionStatus.Done)
             .Count();
 
-        AssertRefused("its share of the quota", "rival", Name(named));
+        AssertRefused("has used its share", "rival", Name(named));
         for (var number = 0; number < named; number++)
             _cluster.Call("rival", GrainCall.RemoveRoles(IdOf($"x/{number}")));
         _cluster.Enroll("bob@north");
-        Assert.InRange(_cluster.Grains.Values.Size, share / 10, share);
+        Assert.InRange(_cluster.Grains.Values.Size, _cluster.State.Quota!.Limit, 2 * _cluster.State.Quota.Limit);
 
         static GrainCall Name(int number) =>
             GrainCall.SetRoles(ConsentOf($"x/{number}", $"{number:d58}@rival"), $"{number:d58}@rival", ["teller"]);

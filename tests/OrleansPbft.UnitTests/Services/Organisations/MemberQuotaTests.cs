@@ -54,7 +54,7 @@ public sealed class MemberQuotaTests
     [Fact]
     public void A_key_counts_for_the_member_that_names_it_and_not_for_one_that_only_lists_it()
     {
-        _cluster.Call("rival", GrainCall.SetRoles(ConsentOf("mallory@rival", "rival"), "mallory@rival", []));
+        _cluster.Call("rival", GrainCall.SetRoles(ConsentOf("mallory@rival", "mallory@rival"), "mallory@rival", []));
         _cluster.Allow("a/client", "mallory@rival");
 
         Assert.Equal((0, Piece), Measure(() => _cluster.Call("mallory@rival", Grow())), IsNear);

@@ -118,16 +118,17 @@ public sealed class NameTests
     }
 
     [Fact]
-    public void A_full_state_lets_a_key_be_replaced_as_often_as_the_share_of_its_domain_allows()
+    [Trait("Category", "Long")]
+    public void A_member_at_its_limit_can_replace_keys_but_not_without_end()
     {
         for (var key = 0; key < 20; key++)
-            _cluster.Submit("rival", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
-        AssertRefused("reached its quota", "north", SetRoles("new", Carol));
+            _cluster.Submit("north", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
+        AssertRefused("has used its share", "north", SetRoles("new", Carol));
 
-        var replaced = Enumerable.Range(0, 200).TakeWhile(Replace).Count();
+        var replaced = Enumerable.Range(0, 5000).TakeWhile(Replace).Count();
 
-        Assert.InRange(replaced, 10, 199);
-        AssertRefused("its share of the quota", "north", SetRoles("new", Web));
+        Assert.InRange(replaced, 1000, 4999);
+        AssertRefused("has used its share", "north", SetRoles("new", Web));
 
         bool Replace(int number)
         {
