@@ -69,7 +69,7 @@ internal static class HistoryCommands
             return CommandOutput.Done(
                 [
                     $"{file} proves this:",
-                    .. HistoryText.Describe(HistoryProof.FindPage(proof)!, client.Cluster.Id),
+                    .. HistoryText.DescribeProof(HistoryProof.FindPage(proof)!, client.Cluster.Id),
                     $"  The ledger has a copy, in its entry {proof.Index}.",
                 ],
                 new { file = file.FullName, ledgerIndex = proof.Index }

@@ -28,6 +28,7 @@ public sealed record HistoryQuery
 
 /// <summary>The parts of a <see cref="HistoryEntry"/> that need a right of their own.</summary>
 [Flags]
+[JsonConverter(typeof(JsonStringEnumConverter<HistoryParts>))]
 public enum HistoryParts
 {
     /// <summary>Only who called which method, and when.</summary>
@@ -49,6 +50,22 @@ public enum HistoryParts
 /// <param name="Entries">The entries, in the direction of reading.</param>
 public sealed record GrainHistoryPage(string Grain, string Key, IReadOnlyList<HistoryEntry> Entries)
 {
+    /// <summary>What the reader asked for; null in a proof from 1.0.0-rc.3.</summary>
+    public HistoryQuery? Query { get; init; }
+
+    /// <summary>The number of the history's newest entry, or 0 for none; null in a proof from 1.0.0-rc.3.</summary>
+    public long? Last { get; init; }
+
+    /// <summary>
+    /// True if the page has every entry from 1 to <see cref="Last"/>, and the history was never off. The entries'
+    /// changes and events may still be withheld or abridged.
+    /// </summary>
+    [JsonIgnore]
+    public bool IsComplete =>
+        Entries.Count == Last
+        && !EndsWithGap
+        && !Entries.Any(static entry => entry.Notes.HasFlag(HistoryNotes.FollowsGap));
+
     /// <summary>The <see cref="HistoryQuery.After"/> of the next page; null if this is the last page.</summary>
     public long? Next { get; init; }
 

@@ -1,3 +1,4 @@
+using System.Text;
 using static System.FormattableString;
 
 namespace OrleansPbft;
@@ -39,6 +40,21 @@ internal static class HistoryText
             yield return Invariant($"The entries up to {page.ExpiredThrough} have expired.");
         if (page.EndsWithGap)
             yield return "The history has been off, so the grain's latest changes may be missing.";
+    }
+
+    /// <summary>Describes a page for somebody who did not choose its query, and so must learn what it leaves out.</summary>
+    /// <inheritdoc cref="Describe(GrainHistoryPage, ClusterId)" path="/param"/>
+    public static IEnumerable<string> DescribeProof(GrainHistoryPage page, ClusterId cluster)
+    {
+        foreach (var line in Describe(page, cluster))
+            yield return line;
+        if (page.Query is { } query)
+            yield return $"The query was {Encoding.UTF8.GetString(HistoryJson.Encode(query))}.";
+        long[] numbers = [.. page.Entries.Select(static entry => entry.Number).Order()];
+        var shown = numbers is [] ? "no entries" : Invariant($"entries {numbers[0]} to {numbers[^1]}");
+        yield return page.Last is { } last
+            ? Invariant($"This proves {shown} of {last}, which is {(page.IsComplete ? "" : "not ")}the whole history.")
+            : $"This proves {shown}. The proof does not say how many there were, so it may not be the whole history.";
     }
 
     /// <summary>Quotes a name, unless it has only harmless characters.</summary>

@@ -199,7 +199,7 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
         var what =
             History is { } page
                 ? $"read this in the history of {HistoryText.Show($"{page.Grain}/{page.Key}")}:\n  "
-                    + string.Join("\n  ", HistoryText.Describe(page, Cluster))
+                    + string.Join("\n  ", HistoryText.DescribeProof(page, Cluster))
             : Entry.Call is { } call ? $"called\n  {call.OperationText}\nThe result was\n  {call.ResultText}"
             : "made a call.\nThe receipt does not say which one: that was erased, or withheld from whoever got it.";
         var signed = Entry.Call?.SignedCall;

@@ -23,6 +23,15 @@ export interface HistoryPage {
   readonly grain: string;
   readonly key: string;
   readonly entries: readonly HistoryEntry[];
+  /** What the reader asked for. Missing in a proof from 1.0.0-rc.3. */
+  readonly query?: HistoryQuery;
+  /** The number of the history's newest entry, or 0 for none. Missing in a proof from 1.0.0-rc.3. */
+  readonly last?: number;
+  /**
+   * True if the page has every entry from 1 to `last`, and the history was never off. The entries' changes and events
+   * may still be withheld or abridged.
+   */
+  readonly isComplete: boolean;
   /** Missing on the last page. */
   readonly next?: number;
   /** The number of the last entry that the grain has erased; 0 for none. */
@@ -79,7 +88,8 @@ export const readHistory = 'ReadHistory';
 
 /**
  * Verifies somebody else's proof of entries of a history, without using the network. Check the page's `grain` and
- * `key`. The proof shows only the entries that its reader selected, as they were at the receipt's time.
+ * `key`. The proof shows only the entries that its reader selected, as they were at the receipt's time. `last` and
+ * `isComplete` say whether there were others.
  * @param text The receipt of a read of the history, from `Grain.history`, .NET or the console.
  * @param cluster The trusted keys, as for {@link verifyReceipt}.
  * @param options Whether to trust retired keys.
@@ -118,5 +128,7 @@ export function toPage({ value, receipt }: Proven<unknown>): Proven<HistoryPage>
     ...entry,
     vouchedBy: entry.cluster === receipt.cluster ? 'replicas' : 'founders',
   }));
-  return { value: { ...page, entries }, receipt };
+  const isComplete =
+    entries.length === page.last && !page.endsWithGap && !entries.some(({ notes }) => notes.includes('FollowsGap'));
+  return { value: { ...page, entries, isComplete }, receipt };
 }

@@ -162,6 +162,18 @@ test('the proof of a history says for which entries only the founders vouch', as
     assert.deepEqual((await verifyHistoryProof(text, cluster)).value, signed.value);
 });
 
+test('a page is complete only if it says so many entries exist, and has no gap', async () => {
+  const entries = [{ number: 1, notes: 'None' }];
+  const isComplete = async (members: object) =>
+    (await verifyHistoryProof(fake.receipt(read, JSON.stringify({ entries, ...members })), cluster)).value.isComplete;
+
+  assert.equal(await isComplete({ last: 1 }), true);
+  assert.equal(await isComplete({ last: 2 }), false);
+  assert.equal(await isComplete({}), false); // from 1.0.0-rc.3
+  assert.equal(await isComplete({ last: 1, endsWithGap: true }), false);
+  assert.equal(await isComplete({ last: 1, entries: [{ number: 1, notes: 'Deleted, FollowsGap' }] }), false);
+});
+
 test('only a successful read of a history proves one', async () => {
   const client = await fake.connect(() => '');
   for (const text of [

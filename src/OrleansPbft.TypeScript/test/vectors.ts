@@ -26,7 +26,7 @@ export interface Vectors {
     outcome: string;
     result?: string | null;
   }[];
-  histories: { name: string; cluster: string; receipt: string; numbers: number[] | null }[];
+  histories: { name: string; cluster: string; receipt: string; numbers: number[] | null; isComplete?: boolean }[];
   commitments: { salt: string; grain: string; committer: string; text?: string; value: string; commitment: string }[];
 }
 
@@ -60,9 +60,9 @@ export async function evaluate(vectors: Vectors): Promise<{ actual: unknown[]; e
     ]);
     expected.push([name, outcome, result ?? null]);
   }
-  for (const { name, cluster, receipt, numbers } of vectors.histories) {
-    actual.push([name, await numbersIn(receipt, await trust(cluster))]);
-    expected.push([name, numbers]);
+  for (const { name, cluster, receipt, numbers, isComplete = false } of vectors.histories) {
+    actual.push([name, ...(await numbersIn(receipt, await trust(cluster)))]);
+    expected.push([name, numbers, isComplete]);
   }
   for (const { salt, grain, committer, text, value, commitment } of vectors.commitments) {
     actual.push(await Commitment.create({ salt: decode(salt), grain, committer, value: text ?? decode(value) }));
@@ -87,9 +87,10 @@ async function outcomeOf(client: SigningClient, token: string) {
 
 async function numbersIn(receipt: string, cluster: Cluster) {
   try {
-    return (await verifyHistoryProof(receipt, cluster)).value.entries.map(({ number }) => number);
+    const { entries, isComplete } = (await verifyHistoryProof(receipt, cluster)).value;
+    return [entries.map(({ number }) => number), isComplete];
   } catch (error) {
-    if (error instanceof VerificationError) return null;
+    if (error instanceof VerificationError) return [null, false];
     throw error;
   }
 }

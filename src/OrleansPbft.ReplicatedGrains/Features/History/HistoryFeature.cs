@@ -153,6 +153,7 @@ internal sealed class HistoryFeature : CallFeature
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
         return store.Read(query with { Parts = parts }) with
         {
+            Query = query,
             EndsWithGap =
                 header.Last == 0
                     ? transaction.State.Contains(path.ToString())

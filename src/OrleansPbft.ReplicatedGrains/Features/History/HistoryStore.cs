@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Says which entries a history has.</summary>
-/// <param name="Last">The number of the newest entry.</param>
+/// <param name="Last">See <see cref="GrainHistoryPage.Last"/>.</param>
 /// <param name="Erased">See <see cref="GrainHistoryPage.ErasedThrough"/>.</param>
 /// <param name="Expired">See <see cref="GrainHistoryPage.ExpiredThrough"/>.</param>
 /// <param name="Period">The class's period (<see cref="ClassPeriods"/>) at the newest entry.</param>
@@ -137,6 +137,8 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
 
         return new(subject.Name, subject.Key, entries)
         {
+            Query = query,
+            Last = header.Last,
             Next = entries.Count <= high - low ? entries[^1].Number : null,
             ErasedThrough = header.Erased,
             ExpiredThrough = header.Expired,

@@ -69,6 +69,7 @@ public sealed class SignedCallVectorTests
             );
             Assert.True(refusal is null or InvalidDataException, $"{refusal}");
             Assert.Equal(vector["numbers"].Deserialize<long[]>(), page?.Entries.Select(static entry => entry.Number));
+            Assert.Equal((bool?)vector["isComplete"] == true, page?.IsComplete == true);
         }
     }
 

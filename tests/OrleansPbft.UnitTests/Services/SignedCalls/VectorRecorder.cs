@@ -107,16 +107,21 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
 
     private void RecordHistories()
     {
+        relay.Submit(relay.Sign(Deposit)); // so the first entry is only a part
         var read = GrainCall.ReadHistory(nameof(Wallet), Zoe, new() { Number = 1 });
         var signed = relay.ReceiptOf(relay.Sign(read, isRead: true));
         AddHistory("a signed read", signed, [1]);
         AddHistory("a client's own read", relay.ReceiptOf(Encoding.UTF8.GetString(read.Encode())), [1]);
+        var whole = GrainCall.ReadHistory(nameof(Wallet), Zoe, new() { OldestFirst = true });
+        var all = relay.ReceiptOf(relay.Sign(whole, isRead: true));
+        var last = all.Verify(new(relay.File)).History!.Last!.Value;
+        AddHistory("all entries", all, [.. Enumerable.Sequence(1, last, 1)], isComplete: true);
         AddHistory("an omitted entry", Forgeries.WithoutNewestEntry(signed), numbers: null);
         AddHistory("an expired read", relay.ReceiptOf(relay.Sign(read, isRead: true, seconds: 0)), numbers: null);
         AddHistory("signed as a write", relay.ReceiptOf(relay.Sign(read)), numbers: null);
         AddHistory("another read", relay.ReceiptOf(relay.Sign(GrainCall.WhoAmI, isRead: true)), numbers: null);
 
-        void AddHistory(string name, Receipt receipt, long[]? numbers) =>
+        void AddHistory(string name, Receipt receipt, long[]? numbers, bool isComplete = false) =>
             Add(
                 "histories",
                 new
@@ -125,6 +130,7 @@ internal sealed class VectorRecorder(RelayUnderTest relay, JsonNode vectors)
                     cluster = Founding,
                     receipt = $"{receipt}",
                     numbers,
+                    isComplete,
                 }
             );
     }
