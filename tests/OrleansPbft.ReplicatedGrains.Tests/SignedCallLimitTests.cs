@@ -93,10 +93,11 @@ public sealed class SignedCallLimitTests : IDisposable
         return options;
     }
 
-    private byte[] Sign(string method, string argument = "")
+    private byte[] Sign(string method, string? chars = null)
     {
+        var arguments = chars is null ? "{}" : $$"""{"chars":{{chars}}}""";
         var call = GrainCall.Decode(
-            Encoding.UTF8.GetBytes($$"""{"grain":"Memo","key":"a","call":"{{method}}","args":[{{argument}}]}""")
+            Encoding.UTF8.GetBytes($$"""{"grain":"Memo","key":"a","call":"{{method}}","args":{{arguments}}}""")
         );
         var claims = new CallClaims($"{_grains.Cluster}", $"{Relay}", $"{_position}", Expiry: 60, IsRead: false, call);
         return Encoding.UTF8.GetBytes(new CallSigner(_key).Sign(claims));

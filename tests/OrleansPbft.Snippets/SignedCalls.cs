@@ -63,6 +63,6 @@ public static class Examples
         VerifiedReceipt proven = Receipt.Verify(text, trusted);
         var call = proven.Entry.Call?.SignedCall;
         if (call is { Outcome: SignedCallOutcome.Returned, Grain: "Account", Method: "Pay" })
-            payments[(call.Signer, call.Id, call.Time)] = call.Arguments;
+            payments[(call.Signer, call.Id, call.Time)] = JsonElement.Parse(proven.Entry.Call!.Result.Data.Span);
     }
 }

@@ -48,7 +48,11 @@ public sealed class SignedCallInfo
     /// <summary>The method's name.</summary>
     public string Method => _token.Call.Call;
 
-    /// <summary>The arguments as they were signed: an array, or an object with the parameters' names.</summary>
+    /// <summary>
+    /// The arguments as they were signed. If a grain's method has returned, it got these values under these names, and
+    /// null for any that are missing. A number may be in a string. 1.0.0-rc.3 did not guarantee that, so prefer the
+    /// <see cref="LedgerCall.Result"/>.
+    /// </summary>
     public JsonElement Arguments => JsonElement.Parse(_token.Call.Encode()).GetProperty("args");
 
     /// <summary>How the call has ended. <see cref="LedgerCall.Result"/> has the value or the reason.</summary>

@@ -205,6 +205,10 @@ internal sealed class GrainMethod
         Func<ValueReader, Codec, T, object?> decode
     )
     {
+        if (names is null && arguments is not [] && reader.IsLiteral)
+            throw new OperationRejectedException(
+                $"The method is {Contract}, and a signed call must pass its arguments by name."
+            );
         if (names is null)
             RequireCount(arguments.Length);
         else
@@ -219,6 +223,8 @@ internal sealed class GrainMethod
                 values[i] = isGiven ? decode(reader, _arguments[i], arguments[index]) : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && isGiven)
                     throw new CodecException("is null.");
+                if (values[i] is not null && !isGiven && reader.IsLiteral)
+                    throw new CodecException("is missing. A signed call may leave out only what is null by default.");
             }
             catch (CodecException mismatch)
             {

@@ -88,7 +88,16 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
         base.Prepare(transaction);
         // The caller's version of a number may have more digits.
         var signer = Method.TakesObservers ? transaction.Caller : null;
-        Arguments = Method.ReadArguments(call.Args, transaction.Reader with { IsExact = true, Signer = signer });
+        Arguments = Method.ReadArguments(
+            call.Args,
+            transaction.Reader with
+            {
+                IsExact = true,
+                RequiresNames = true,
+                IsLiteral = transaction.Relay is not null,
+                Signer = signer,
+            }
+        );
     }
 
     public override void Complete(Task done) => Result = Method.WriteResult(done);

@@ -78,10 +78,10 @@ internal abstract class MemberSet
             name = ChooseKey(id, labelled);
         if (isDerived && name == Discriminator)
             return DiscriminatorIndex;
-        if (_indexes.TryGetValue(name, out var index))
+        if (_indexes.TryGetValue(name, out var index) && (!decoder.Reader.RequiresNames || Members[index].Name == name))
             return index;
         // The type of a projection has only the members that its table needs.
-        return Retired.Contains(name) || decoder.Use == ValueUse.Feed ? -1
+        return (Retired.Contains(name) && !decoder.Reader.IsLiteral) || decoder.Use == ValueUse.Feed ? -1
             : decoder.Reader.SkipsUnknownMembers && name != Discriminator ? UnknownIndex
             : throw new CodecException(
                 $"has no member '{GrainFailure.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."

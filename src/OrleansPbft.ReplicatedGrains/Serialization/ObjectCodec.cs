@@ -273,6 +273,14 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         decoder.IsConstructing = false;
         if (isRead is not null && GrainTransaction.Current?.EnvironmentReads != reads)
             NoteKnown(decoder.Reader.KnownMembers, isRead);
+        for (var index = 0; decoder.Reader.IsLiteral && index < isRead?.Length; index++)
+        {
+            if (!isRead[index] && _members.Members[index].Field.GetValue(created) is not null)
+                throw new CodecException(
+                    $"lacks the member '{_members.Members[index].Name}'. A signed call may leave out only what is null by default."
+                );
+        }
+
         _members.Move(ref stored, ref created, isRead);
         return created;
     }

@@ -263,7 +263,13 @@ internal sealed class EnumCodec<T> : ScalarCodec<T>, IEnumCodec
         if (_values.TryGetValue(text, out var value))
             return value;
         if (text is ['-' or (>= '0' and <= '9'), ..])
-            return Enum.TryParse(text, out value) ? value : throw Mismatch();
+        {
+            Require(Enum.TryParse(text, out value));
+            return reader.IsLiteral && Format(value) is var written && written != text
+                ? throw new CodecException($"must be written as '{written}' in a signed call.")
+                : value;
+        }
+
         var fields = Array.ConvertAll(text.Split(", "), flag =>
             Array.Find(_members, member => member.Name == flag).Field
         );

@@ -34,6 +34,16 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// </summary>
     public bool RequiresAllMembers { get; init; }
 
+    /// <summary>True for the arguments of a client. Whoever reads a call by its members' names would overlook an id.</summary>
+    public bool RequiresNames { get; init; }
+
+    /// <summary>
+    /// True for the arguments of a signed call. Others read those in a receipt, without the replicas' version of the
+    /// types. So nothing may depend on that version: no position, retired member, default other than null, or number
+    /// in place of an enum's name.
+    /// </summary>
+    public bool IsLiteral { get; init; }
+
     /// <summary>For the arguments of a client, that client. They can have only its own observers.</summary>
     public ClientId? Signer { get; init; }
 

@@ -44,7 +44,10 @@ export type SignedCall = Outcome & {
   readonly grain: string;
   readonly key: string;
   readonly method: string;
-  /** As they were signed: an array, or an object with the parameters' names. */
+  /**
+   * As they were signed. If a grain's method has returned, it got these values under these names, and null for any
+   * that are missing. A number may be in a string. 1.0.0-rc.3 did not guarantee that, so prefer the call's `value`.
+   */
   readonly args: unknown;
   /** The agreed time at which the call ran; the receipt's time if it never ran. */
   readonly time: Date;

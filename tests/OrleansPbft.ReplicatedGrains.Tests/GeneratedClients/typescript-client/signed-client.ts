@@ -42,12 +42,12 @@ await client
   .grain('OrderDesk', 'signed copy')
   .call('Save', { order: { ...order, memo: 'edited', seal: Uint8Array.of(1, 2, 255) } });
 await desk.call('Save', { order: { ...order, id: 2n ** 60n } });
-const first = await desk.call('Renumber', {}, { id: 'once' });
+const first = await desk.call('Renumber', { by: 2 }, { id: 'once' });
 deepEqual(BigInt(first.value), 2n ** 60n + 2n);
 deepEqual(((await desk.state()).value as any).$fields.order.id, first.value);
 
 // Each outcome has its error.
-const again = await desk.call('Renumber', {}, { id: 'once' });
+const again = await desk.call('Renumber', { by: 2 }, { id: 'once' });
 deepEqual(again.value, first.value);
 deepEqual(again.receipt.signedCall, { ...first.receipt.signedCall, signer: signer.id, isRepetition: true });
 await rejects(desk.call('Renumber', { by: 3 }, { id: 'once' }), { name: 'CallIdConflictError' });
@@ -60,7 +60,7 @@ await rejects(desk.call('Renumber', { by: -1n }), {
 });
 const { now } = Date;
 Date.now = () => now() - 3_600_000;
-const late = await desk.sign('Renumber');
+const late = await desk.sign('Renumber', { by: 2 });
 Date.now = now;
 await rejects(client.send(late), { name: 'CallExpiredError' });
 
@@ -99,7 +99,7 @@ const proof = (await desk.history({ number: 1, parts: 'Events' })).receipt.text;
 const [entry] = (await verifyHistoryProof(proof, cluster)).value.entries;
 deepEqual([entry.number, entry.events?.length, entry.changes], [1, 1, undefined]);
 
-const withheld = await desk.sign('Renumber');
+const withheld = await desk.sign('Renumber', { by: 2 });
 await ask('revoke');
 await rejects(client.send(withheld));
 await answers.return!();

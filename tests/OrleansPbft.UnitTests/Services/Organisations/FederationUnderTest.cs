@@ -95,12 +95,12 @@ internal sealed class FederationUnderTest
 
     public static string ConsentOf(string key, string name) => $"{KeyConsent.Create(Key(key), name)}";
 
-    public static GrainCall WalletCall(string owner, string method, params string[] arguments) =>
+    public static GrainCall WalletCall(string owner, string method, string? member = null) =>
         new(
             nameof(Wallet),
             owner,
             method,
-            [.. arguments.Select(static argument => JsonSerializer.SerializeToElement(argument))]
+            member is null ? [] : [GrainArgument.Of(nameof(member), JsonSerializer.SerializeToElement(member))]
         );
 
     public static GrainCall AnswerOf(Guid request, string member, string key)

@@ -19,7 +19,7 @@ public sealed class SignedReceiptTests : IDisposable
 
         var call = proven.Entry.Call!.SignedCall!;
         Assert.Equal(
-            (_relay.User.Id, "id", "Wallet", Zoe, "Collect", "[\"a\"]"),
+            (_relay.User.Id, "id", "Wallet", Zoe, "Collect", """{"member":"a"}"""),
             (call.Signer, call.Id, call.Grain, call.Key, call.Method, $"{call.Arguments}")
         );
         Assert.Contains(
