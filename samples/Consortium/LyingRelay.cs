@@ -14,7 +14,7 @@ internal enum Lie
     /// <summary>Shows a balance of a million.</summary>
     FalseBalance,
 
-    /// <summary>Leaves out the newest entry of a history.</summary>
+    /// <summary>Leaves out the newest entry of an asset's history.</summary>
     ShortHistory,
 
     /// <summary>Turns a write into a payment to mallory.</summary>
@@ -43,9 +43,10 @@ internal sealed class LyingRelay(PbftClient server, Func<Lie> currentLie) : ICal
     {
         switch (currentLie())
         {
-            case Lie.FalseBalance when Calls(nameof(IToken.BalanceOf)):
+            case Lie.FalseBalance when Calls(nameof(IAccount.Balance)):
                 return ChangeResult(await RelayAsync(), static result => result["value"] = 1_000_000);
-            case Lie.ShortHistory when Calls("ReadHistory"):
+            case Lie.ShortHistory
+                when Calls("ReadHistory") && (string?)ReadClaims(token)["call"]!["args"]![0] == nameof(Asset):
                 return ChangeResult(await RelayAsync(), static result =>
                     result["value"]!["entries"]!.AsArray().RemoveAt(0)
                 );
@@ -96,7 +97,8 @@ internal sealed class LyingRelay(PbftClient server, Func<Lie> currentLie) : ICal
     private static string PayMallory(string token)
     {
         var claims = ReadClaims(token);
-        claims["call"] = JsonNode.Parse("""{"grain":"Token","key":"coin","call":"Pay","args":["mallory@bank",100]}""");
+        claims["call"]!["call"] = nameof(IAccount.Pay);
+        claims["call"]!["args"] = new JsonObject { ["to"] = "mallory@bank", ["amount"] = 100 };
         var parts = token.Split('.');
         parts[1] = Base64Url.EncodeToString(JsonSerializer.SerializeToUtf8Bytes(claims));
         return string.Join('.', parts);

@@ -17,19 +17,19 @@ internal static class Seed
         var bob = await EnrollAsync(bank, Person.Bob, bobKey);
         await EnrollAsync(bank, Person.Eve, eveKey);
 
-        var coin = ada.GetGrain<IToken>("coin");
-        await coin.Define("Coin", decimals: 0);
-        await coin.ProposeMint(4000);
-        await bob.GetGrain<IToken>("coin").ApproveMint(Person.Ada.Name, 4000);
-        foreach (var person in Person.All.Except([Person.Ada]))
-            await coin.Pay(person.Name, 1000);
+        foreach (var person in Person.Traders)
+            await (person.Domain == bank.Domain ? bob : ada).GetGrain<IAccount>(person.Name).Open();
+        await ada.GetGrain<IToken>("coin").ProposeMint(4000);
+        await bob.GetGrain<IToken>("coin").ApproveMint(Person.Ada.Name, number: 1);
+        foreach (var person in Person.Traders.Except([Person.Ada]))
+            await ada.GetGrain<IAccount>(Person.Ada.Name).Pay(person.Name, 1000);
         await bob.GetGrain<IToken>("coin").ProposeMint(500);
 
         await ada.GetGrain<IAsset>("vase").Create(new("teal", Size: 40, Person.Ada.Name, Value: 300));
         await ada.GetGrain<IAsset>("rug").Create(new("crimson", Size: 200, Person.Bob.Name, Value: 700));
         await bob.GetGrain<IAsset>("rug").Give(Person.Ada.Name);
         await ada.GetGrain<IAsset>("lamp").Create(new("gold", Size: 60, Person.Sam.Name, Value: 250));
-        await sam.GetGrain<IAuction>("first").Open(sam.GetGrain<IAsset>("lamp"), coin);
+        await sam.GetGrain<IAuction>("first").Open(sam.GetGrain<IAsset>("lamp"));
     }
 
     private static ECDsa NewKey() => ECDsa.Create(ECCurve.NamedCurves.nistP256);

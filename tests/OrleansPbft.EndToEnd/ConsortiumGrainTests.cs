@@ -9,6 +9,7 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     private static readonly byte[] Salt = new byte[32];
 
     private readonly ReplicatedGrainTester _grains = new(
+        typeof(Account),
         typeof(Asset),
         typeof(Catalog),
         typeof(Token),
@@ -34,9 +35,9 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     /// <summary>Bob has 100 coins. Sam has a lamp and a vase, and Eve has a rug.</summary>
     public async ValueTask InitializeAsync()
     {
-        await _ada.Coin.Define("Coin", 2);
+        await OpenAccountsAsync(_ada, _sam, _bob, _eve);
         await _bob.Coin.ProposeMint(100);
-        await _ada.Coin.ApproveMint(_bob.Name, 100);
+        await _ada.Coin.ApproveMint(_bob.Name, number: 1);
         await _ada.Asset("lamp").Create(new("red", 60, _sam.Name, 10));
         await _ada.Asset("rug").Create(new("reddish", 60, _eve.Name, 20));
         await _ada.Asset("vase").Create(new("red", 40, _sam.Name, 30));
@@ -66,10 +67,11 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
         await RefusedAsync(_eve.Asset("cup").Create(facts), "registrar");
         await RefusedAsync(_ada.Asset("lamp").Create(facts), "taken");
         await RefusedAsync(_ada.Asset("cup").Create(facts with { Owner = "" }), "1 to 100");
+        await RefusedAsync(_ada.Asset(new('x', 41)).Create(facts), "at most");
     }
 
     [Fact]
-    public async Task A_deleted_asset_leaves_the_indexes_and_keeps_its_history()
+    public async Task A_deleted_asset_leaves_the_indexes_and_only_an_entry_that_says_who_deleted_it()
     {
         await RefusedAsync(_bob.Asset("lamp").Give(_bob.Name), "not yours");
         await _sam.Asset("lamp").Give(_bob.Name);
@@ -81,11 +83,7 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
         await RefusedAsync(_eve.Asset("lamp").Read(), "no asset");
         Assert.Equal("rug vase", Ids(await Catalog.Between("", "")));
         var history = await _eve.Client.GetHistoryAsync<IAsset>("lamp", cancellationToken: Cancelled);
-        Assert.Equal(
-            ["Delete bob@bank", "Give sam@gallery", "Create ada@gallery"],
-            history.Entries.Select(static entry => $"{entry.Method} {entry.Caller!.ClientName}")
-        );
-        Assert.Equal(_bob.Name, Assert.Single(history.Entries[1].Changes!).Value?.GetProperty("owner").GetString());
+        Assert.True(history is { ErasedThrough: 2, Entries: [{ Method: "Delete", Caller.ClientName: "bob@bank" }] });
     }
 
     [Fact]
@@ -100,47 +98,141 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Money_is_minted_once_when_a_minter_of_another_organisation_approves_the_amount()
+    public async Task Money_is_minted_when_a_minter_of_another_organisation_approves_the_proposal()
     {
-        await RefusedAsync(_ada.Client.GetGrain<IToken>("other").ProposeMint(1), "not defined");
-        await RefusedAsync(_ada.Coin.Define("Other", 0), "already");
+        await RefusedAsync(_ada.Client.GetGrain<IToken>("other").ProposeMint(1), "only token");
         await RefusedAsync(_eve.Coin.ProposeMint(1), "minter");
         await _ada.Coin.ProposeMint(5);
         await _ada.Coin.ProposeMint(50);
 
-        await RefusedAsync(_sam.Coin.ApproveMint(_ada.Name, 50), "other than gallery");
-        await RefusedAsync(_eve.Coin.ApproveMint(_ada.Name, 50), "minter");
-        await RefusedAsync(_bob.Coin.ApproveMint(_ada.Name, 5), "no proposal");
-        await _bob.Coin.ApproveMint(_ada.Name, 50);
-        await RefusedAsync(_bob.Coin.ApproveMint(_ada.Name, 50), "no proposal");
+        await RefusedAsync(_sam.Coin.ApproveMint(_ada.Name, 3), "other than gallery");
+        await RefusedAsync(_eve.Coin.ApproveMint(_ada.Name, 3), "minter");
+        await RefusedAsync(_bob.Coin.ApproveMint(_ada.Name, 2), "no proposal");
+        await _bob.Coin.ApproveMint(_ada.Name, 3);
         await _ada.Coin.Burn(20);
+        await RefusedAsync(_ada.Coin.Burn(31), "needed");
 
-        Assert.Equal(new("Coin", 2, 130), await _eve.Coin.Info());
-        Assert.Equal(30, await _ada.BalanceAsync());
+        Assert.Equal((130, 30), (await _eve.Coin.Supply(), await _ada.BalanceAsync()));
+    }
+
+    [Fact]
+    public async Task A_second_approval_does_not_mint_a_proposal_that_was_repeated_meanwhile()
+    {
+        await _bob.Coin.ProposeMint(100); // as before, when Ada approved it
+
+        await RefusedAsync(_sam.Coin.ApproveMint(_bob.Name, number: 1), "no proposal");
     }
 
     [Fact]
     public async Task A_payment_needs_the_money_and_a_spender_also_needs_an_allowance()
     {
-        await RefusedAsync(_bob.Coin.Pay(_eve.Name, 101), "needed");
-        await RefusedAsync(_bob.Coin.Pay(_bob.Name, 1), "same");
-        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => _eve.Coin.Pay(_bob.Name, -1));
-        await _bob.Coin.Approve((await _eve.Coin.WhoAmI())!, 30);
-        await RefusedAsync(_eve.Coin.PayFrom(_bob.Name, _sam.Name, 31), "not allowed");
+        await RefusedAsync(_bob.Account.Pay(_eve.Name, 101), "needed");
+        await RefusedAsync(_bob.Account.Pay(_bob.Name, 1), "same");
+        await RefusedAsync(_eve.AccountOf(_bob).Pay(_eve.Name, 1), "Only bob@bank");
+        await RefusedAsync(_eve.AccountOf(_bob).Approve(_eve.Name, 0, 1), "Only bob@bank");
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _eve.Account.Book(new(null, _eve.Name, 1)));
+        await Assert.ThrowsAsync<ArgumentOutOfRangeException>(() => _eve.Account.Pay(_bob.Name, -1));
+        await _bob.Account.Approve(_eve.Name, 0, 30);
+        await RefusedAsync(_eve.AccountOf(_bob).Spend(_sam.Name, 31), "not allowed");
 
-        await _eve.Coin.PayFrom(_bob.Name, _sam.Name, 20);
+        await _eve.AccountOf(_bob).Spend(_sam.Name, 20);
 
         Assert.Equal((80, 20), (await _bob.BalanceAsync(), await _sam.BalanceAsync()));
-        Assert.Equal(10, await _eve.Coin.Allowance(_bob.Name, _eve.Name));
-        var history = await _bob.Client.GetHistoryAsync<IToken>("coin", cancellationToken: Cancelled);
-        Assert.True(Assert.Single(history.Entries[0].Events!).TryGet<Moved>(out var moved));
-        Assert.Equal(new(_bob.Name, _sam.Name, 20), moved);
+        Assert.Equal(10, await _eve.AccountOf(_bob).Allowance(_eve.Name));
+    }
+
+    [Fact]
+    public async Task A_spender_who_is_quick_does_not_get_both_the_old_and_the_lowered_allowance()
+    {
+        await _bob.Account.Approve(_eve.Name, current: 0, amount: 60);
+        await _eve.AccountOf(_bob).Spend(_eve.Name, 60);
+
+        await RefusedAsync(_bob.Account.Approve(_eve.Name, current: 60, amount: 30), "is not 60");
+    }
+
+    [Fact]
+    public async Task Nothing_goes_to_a_name_without_an_account_and_such_a_name_stores_nothing()
+    {
+        var stranger = Enroll("kim@bank");
+        await OpenAsync();
+
+        await RefusedAsync(_bob.Account.Pay("eve@bnak", 1), "no account");
+        await RefusedAsync(_eve.Asset("rug").Give("bob"), "no account");
+        await RefusedAsync(_bob.Account.Approve("eve@bnak", 0, 1), "no account");
+        await RefusedAsync(_bob.Account.Approve("Auction/none", 0, 1), "no auction");
+        await RefusedAsync(stranger.Account.Approve(_eve.Name, 0, 1), "no account");
+        await RefusedAsync(stranger.Sale.Bid(stranger.Seal(1)), "no account");
+        await RefusedAsync(stranger.Account.Open(), "minter");
+        await RefusedAsync(_ada.AccountOf(stranger).Open(), "not of your organisation");
+    }
+
+    [Fact]
+    public async Task Both_parties_and_their_own_auditors_read_a_payment_and_nobody_else_does()
+    {
+        var (ofBank, ofGallery) = (Enroll("auditor@bank"), Enroll("auditor@gallery"));
+        await _bob.Account.Pay(_sam.Name, 7);
+
+        foreach (var (holder, auditor) in new[] { (_bob, ofBank), (_sam, ofGallery) })
+        {
+            foreach (var reader in new[] { _ada, _sam, _bob, _eve, ofBank, ofGallery })
+            {
+                var reading = reader.Client.GetHistoryAsync<IAccount>(holder.Name, cancellationToken: Cancelled);
+                if (reader != holder && reader != auditor)
+                {
+                    await RefusedAsync(reading, "may not read");
+                    await RefusedAsync(reader.AccountOf(holder).Balance(), "can read");
+                    continue;
+                }
+
+                Assert.True(Assert.Single((await reading).Entries[0].Events!).TryGet<Moved>(out var moved));
+                Assert.Equal(new(_bob.Name, _sam.Name, 7), moved);
+                Assert.Equal(await holder.BalanceAsync(), await reader.AccountOf(holder).Balance());
+            }
+        }
+    }
+
+    [Fact]
+    public async Task In_a_full_state_accounts_assets_and_auctions_free_space_and_no_coin_is_lost()
+    {
+        await _bob.Account.Approve(_eve.Name, 0, 30);
+        await _bob.Account.Pay(_eve.Name, 1);
+        await _bob.Account.Pay(_eve.Name, 1);
+        await OpenAsync();
+        await RefusedAsync(_sam.Sale.Delete(), "is Open");
+        await _sam.Sale.Close(60);
+        await _sam.Sale.End();
+        await RefusedAsync(_ada.AccountOf(_bob).Prune(), "not of your organisation");
+        await RefusedAsync(_bob.Sale.Delete(), "not of your organisation");
+
+        _grains.IsStateFull = true;
+        await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => _bob.Account.Pay(_eve.Name, 1));
+        await _bob.Account.Prune();
+        await _eve.Asset("rug").Delete();
+        await _ada.Sale.Delete();
+
+        Assert.Equal((98, 0), (await _bob.BalanceAsync(), await _bob.Account.Allowance(_eve.Name)));
+        Assert.False(await _eve.Asset("rug").IsThere());
+        Assert.Null(await _eve.Sale.Show());
+    }
+
+    [Fact]
+    public async Task An_auction_that_its_seller_never_closes_ends_by_itself_and_releases_the_asset()
+    {
+        await OpenAsync((_bob, 30));
+
+        _grains.Time += TimeSpan.FromDays(7);
+        _grains.RunReminders();
+        Assert.Equal(Phase.Closed, (await _bob.Sale.Show())!.Outcome.Phase);
+        _grains.Time += TimeSpan.FromDays(1);
+        _grains.RunReminders();
+
+        await _ada.Asset("lamp").Give(_ada.Name);
     }
 
     [Fact]
     public async Task The_highest_bidder_pays_and_gets_the_asset_once_all_bids_are_revealed()
     {
-        await _bob.Coin.Pay(_eve.Name, 60);
+        await _bob.Account.Pay(_eve.Name, 60);
         await OpenAsync((_bob, 30), (_eve, 50));
         await RefusedAsync(_bob.Sale.Close(60), "seller");
         await _sam.Sale.Close(60);
@@ -183,19 +275,19 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
 
         Assert.Equal(new(Phase.Ended, _bob.Name, 30), Assert.Single(await Catalog.LatestAuctions()).Outcome);
         Assert.Equal(_bob.Name, (await _eve.Asset("lamp").Read()).Owner);
-        Assert.Equal(50, await _eve.Coin.Allowance(_eve.Name, "Auction/sale"));
+        Assert.Equal(50, await _eve.Account.Allowance("Auction/sale"));
     }
 
     [Fact]
     public async Task Only_its_owner_offers_an_asset_and_it_cannot_leave_until_the_auction_ends()
     {
         var lamp = _sam.Asset("lamp");
-        await RefusedAsync(_ada.Sale.Open(lamp, _ada.Coin), "Only its owner");
-        await RefusedAsync(_sam.Client.GetGrain<IAuction>("sale@gallery").Open(lamp, _sam.Coin), "no @");
+        await RefusedAsync(_ada.Sale.Open(lamp), "Only its owner");
+        await RefusedAsync(_sam.Client.GetGrain<IAuction>("sale@gallery").Open(lamp), "no @");
         await OpenAsync();
 
         await RefusedAsync(lamp.Give(_eve.Name), "at auction");
-        await RefusedAsync(_sam.Client.GetGrain<IAuction>("other").Open(lamp, _sam.Coin), "at auction");
+        await RefusedAsync(_sam.Client.GetGrain<IAuction>("other").Open(lamp), "at auction");
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => lamp.Release(_eve.Name));
 
         await _sam.Sale.Close(60);
@@ -206,15 +298,16 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     [Fact]
     public async Task Long_names_can_neither_lock_an_asset_nor_overflow_the_catalog()
     {
-        var name = new string('x', Auction.MaxNameLength + 1);
-        await RefusedAsync(_sam.Client.GetGrain<IAuction>(name).Open(_sam.Asset("lamp"), _sam.Coin), "at most");
-        await RefusedAsync(OpenAsync((Enroll($"{name}@gallery"), 1)), "at most");
+        var name = new string('x', 41);
+        await RefusedAsync(_sam.Client.GetGrain<IAuction>(name).Open(_sam.Asset("lamp")), "at most");
+        await RefusedAsync(OpenAccountsAsync(Enroll($"{name}@gallery")), "at most");
     }
 
     [Fact]
     public async Task A_full_auction_ends_although_no_bidder_can_pay()
     {
         var bidders = Enumerable.Range(0, Auction.MaxBids).Select(i => Enroll($"user{i}@bank")).ToArray();
+        await OpenAccountsAsync(bidders);
         await OpenAsync([.. bidders.Select(static bidder => (bidder, 1L))]);
         await RefusedAsync(_bob.Sale.Bid(_bob.Seal(1)), "bids already");
         await _sam.Sale.Close(60);
@@ -231,14 +324,20 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
 
     private User Enroll(string name, params string[] roles) => new(name, _grains.EnrollUser(name, roles));
 
+    private async Task OpenAccountsAsync(params User[] holders)
+    {
+        foreach (var holder in holders)
+            await (holder.Name.EndsWith("@bank", StringComparison.Ordinal) ? _bob : _ada).AccountOf(holder).Open();
+    }
+
     /// <summary>Sam offers the lamp. Each bidder bids, and lets the auction collect that price.</summary>
     private async Task OpenAsync(params (User Bidder, long Price)[] bids)
     {
-        await _sam.Sale.Open(_sam.Asset("lamp"), _sam.Coin);
+        await _sam.Sale.Open(_sam.Asset("lamp"));
         foreach (var (bidder, price) in bids)
         {
             await bidder.Sale.Bid(bidder.Seal(price));
-            await bidder.Coin.Approve("Auction/sale", price);
+            await bidder.Account.Approve("Auction/sale", 0, price);
         }
     }
 
@@ -254,10 +353,14 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
 
         public IAuction Sale => Client.GetGrain<IAuction>("sale");
 
+        public IAccount Account => AccountOf(this);
+
+        public IAccount AccountOf(User holder) => Client.GetGrain<IAccount>(holder.Name);
+
         public IAsset Asset(string id) => Client.GetGrain<IAsset>(id);
 
         public Commitment Seal(long price) => Commitment.Create(Salt, Sale, Name, $"{price}");
 
-        public Task<long> BalanceAsync() => Coin.BalanceOf(Name);
+        public Task<long> BalanceAsync() => Account.Balance();
     }
 }

@@ -32,6 +32,7 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
         await CheckReceiptAsync(address);
         await CheckLiesAboutReadsAsync();
         await CheckLiesAboutWritesAsync();
+        await CheckProofsOfPaymentAsync(address);
 
         Assert.Contains("503", Assert.Single(window.Complaints), StringComparison.Ordinal); // the withheld receipt
     }
@@ -93,6 +94,7 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
 
         await BecomeAsync("sam@gallery");
         await ClickAsync("Close bidding", "Done: sam@gallery closes");
+        await HideAuctionAsync();
         await _page.ReloadAsync(); // the prices and their salts survive that
         foreach (var (name, _) in bids)
         {
@@ -110,12 +112,61 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
             .ToContainTextAsync(["Release → eve@bank", "signed by sam@gallery", "Create → sam@gallery"]);
     }
 
-    private async Task CheckReceiptAsync(Uri address)
+    /// <summary>Ada displaces the running auction from the catalog, with four that have ended.</summary>
+    private async Task HideAuctionAsync()
+    {
+        await _page.EvaluateAsync(
+            """
+            async () => {
+              const { client } = await (await import('/users.js')).signIn('ada@gallery');
+              for (const id of ['a', 'b', 'c', 'd']) {
+                const auction = client.grain('Auction', id);
+                await auction.call('Open', { asset: 'Asset/vase' });
+                await auction.call('Close', { secondsToReveal: 600 });
+                await auction.call('End');
+              }
+            }
+            """
+        );
+    }
+
+    private async Task CheckReceiptAsync(Uri address) =>
+        Assert.Matches(@"\.End\(\) with the id .*, signed by", $"{await VerifyNewestAsync(address)}");
+
+    private async Task CheckProofsOfPaymentAsync(Uri address)
+    {
+        await BecomeAsync("eve@bank");
+        await _page.GetByLabel("Payee").SelectOptionAsync("sam@gallery");
+        await ClickAsync("Pay", "Done: eve@bank pays");
+        (string Reader, string Holder)[] readers =
+        [
+            ("eve@bank", "eve@bank"),
+            ("sam@gallery", "sam@gallery"),
+            ("auditor@bank", "eve@bank"),
+        ];
+        foreach (var (reader, holder) in readers)
+        {
+            await BecomeAsync(reader);
+            await _page.GetByLabel("Account of").SelectOptionAsync(holder);
+            await Button("Prove").First.ClickAsync();
+            await Expect(Newest).ToContainTextAsync($"Done: {reader} proves 10 coins from eve@bank to sam@gallery");
+            var page = (await VerifyNewestAsync(address)).History!;
+            Assert.Equal(holder, page.Key);
+            Assert.True(page.Entries is [{ Changes: null, Events: [{ Name: "Moved" }] }]);
+        }
+
+        await DashboardPage.SaveWideAndNarrowAsync(_page, "consortium-auditor");
+        await _page.GetByLabel("Account of").SelectOptionAsync("sam@gallery");
+        await Expect(Newest).ToContainTextAsync("Refused: auditor@bank reads");
+        await Expect(Balance).ToHaveTextAsync(Unproven);
+    }
+
+    private async Task<VerifiedReceipt> VerifyNewestAsync(Uri address)
     {
         var (_, receipt) = await DashboardPage.DownloadAsync(Newest.GetByRole(AriaRole.Link));
         var file = await _page.APIRequest.GetAsync($"{address}cluster.json");
         Assert.True(ClusterInfo.TryParse(await file.BodyAsync(), out var trusted, out var problem), problem);
-        Assert.Matches(@"\.End\(\) with the id .*, signed by", $"{Receipt.Verify(receipt, trusted)}");
+        return Receipt.Verify(receipt, trusted);
     }
 
     private async Task CheckLiesAboutReadsAsync()

@@ -13,7 +13,8 @@ public interface IAsset : IReplicatedGrain, IGrainWithStringKey
     [Authorize]
     Task Give(string to);
 
-    [Authorize]
+    /// <summary>Frees space: deletes the asset with its history. One entry remains, which says who did that.</summary>
+    [Authorize, AllowWhenFull]
     Task Delete();
 
     /// <summary>Keeps the caller's asset from changing until its auction releases it.</summary>
@@ -57,19 +58,29 @@ public sealed class Asset : ReplicatedGrain, IAsset
 
     private Facts Facts => _facts ?? throw new KeyNotFoundException($"There is no asset {Key}.");
 
-    public Task Create(Facts facts) =>
-        _facts is null ? Store(facts) : throw new InvalidOperationException($"The name {Key} is taken.");
+    public Task Create(Facts facts)
+    {
+        if (_facts is not null)
+            throw new InvalidOperationException($"The name {Key} is taken.");
+        if (facts is not { Colour.Length: > 0 and <= MaxTextLength, Owner.Length: > 0 and <= MaxTextLength })
+            throw new ArgumentException($"A colour and an owner have 1 to {MaxTextLength} characters each.");
+        Names.RequireShort(Key);
+        _facts = facts;
+        return Task.CompletedTask;
+    }
 
     public Task Give(string to)
     {
         RequireControl();
-        return Store(Facts with { Owner = to });
+        _facts = Facts with { Owner = to };
+        return GrainFactory.GetGrain<IAccount>(to).RequireOpen();
     }
 
     public Task Delete()
     {
         RequireControl();
-        DeleteGrain(); // its history stays
+        DeleteGrain();
+        EraseHistory();
         return Task.CompletedTask;
     }
 
@@ -93,18 +104,10 @@ public sealed class Asset : ReplicatedGrain, IAsset
 
     public Task<bool> IsThere() => Task.FromResult(Exists);
 
-    private Task Store(Facts facts)
-    {
-        if (facts is not { Colour.Length: > 0 and <= MaxTextLength, Owner.Length: > 0 and <= MaxTextLength })
-            throw new ArgumentException($"A colour and an owner have 1 to {MaxTextLength} characters each.");
-        _facts = facts;
-        return Task.CompletedTask;
-    }
-
     private void RequireControl()
     {
         // A role means the same in all domains, so the role alone would reach the assets of other organisations.
-        var isSameOrganisation = Facts.Owner.EndsWith($"@{CallerDomain}", StringComparison.Ordinal);
+        var isSameOrganisation = Names.DomainOf(Facts.Owner) == CallerDomain;
         if (CallerName != Owner && !(isSameOrganisation && IsInRole("registrar")))
             throw new UnauthorizedAccessException($"The asset {Key} is not yours.");
         if (_isReserved)

@@ -8,8 +8,9 @@ namespace Consortium;
 /// <summary>Sells an asset by sealed bids. No server learns a price before the bidding has closed.</summary>
 public interface IAuction : IReplicatedGrain, IGrainWithStringKey
 {
+    /// <summary>Reserves the caller's asset. After a week, the bidding closes by itself.</summary>
     [Authorize]
-    Task Open(IAsset asset, IToken token);
+    Task Open(IAsset asset);
 
     /// <summary>Makes or replaces the caller's bid.</summary>
     /// <param name="seal">A commitment to the price's decimal digits.</param>
@@ -20,7 +21,7 @@ public interface IAuction : IReplicatedGrain, IGrainWithStringKey
     [Authorize]
     Task Close(int secondsToReveal);
 
-    /// <summary>Opens the caller's bid. To win, the caller must also approve the price at the token.</summary>
+    /// <summary>Opens the caller's bid. To win, the caller must also approve the price at their account.</summary>
     [Authorize]
     Task Reveal(long price, byte[] salt);
 
@@ -28,8 +29,13 @@ public interface IAuction : IReplicatedGrain, IGrainWithStringKey
     [Authorize]
     Task<Outcome> End();
 
+    /// <summary>Frees space: the seller's organisation deletes an auction that has ended, with its history.</summary>
+    [Authorize(Roles = "minter"), AllowWhenFull]
+    Task Delete();
+
+    /// <summary>Returns null if there is no such auction.</summary>
     [ReadOnly]
-    Task<Standing> Show();
+    Task<Standing?> Show();
 }
 
 public enum Phase
@@ -39,7 +45,7 @@ public enum Phase
     Ended,
 }
 
-public sealed record Offer(string Seller, IAsset Asset, IToken Token, DateTimeOffset OpenedAt);
+public sealed record Offer(string Seller, IAsset Asset, DateTimeOffset OpenedAt);
 
 /// <param name="Price">Null until it is revealed.</param>
 public sealed record SealedBid(string Bidder, Commitment Seal, long? Price = null);
@@ -58,8 +64,7 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
     /// <summary>Keeps the end of an auction within the limits of one call.</summary>
     public const int MaxBids = 50;
 
-    /// <summary>Keeps the key of an allowance, and the catalog's list of auctions, within their limits.</summary>
-    public const int MaxNameLength = 40;
+    private const int MaxSecondsToReveal = 86_400;
 
     private Offer? _offer;
     private DateTimeOffset? _deadline;
@@ -70,17 +75,18 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
 
     private Offer Offer => _offer ?? throw new KeyNotFoundException($"There is no auction {Key}.");
 
-    public async Task Open(IAsset asset, IToken token)
+    public async Task Open(IAsset asset)
     {
         if (_offer is not null)
             throw new InvalidOperationException($"The name {Key} is taken.");
         // Otherwise a person could be named like the auction, and spend its allowances.
         if (Key.Contains('@'))
             throw new ArgumentException("The name of an auction has no @.");
-        RequireShort(Key);
-        await token.Info(); // fails unless the token is defined
+        Names.RequireShort(Key);
+        await AccountOf(CallerName!).RequireOpen();
         await asset.Reserve();
-        _offer = new(CallerName!, asset, token, Now);
+        _offer = new(CallerName!, asset, Now);
+        await RegisterOrUpdateReminder("deadline", TimeSpan.FromDays(7), Timeout.InfiniteTimeSpan);
     }
 
     public Task Bid(Commitment seal)
@@ -88,11 +94,10 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         Require(Phase.Open);
         if (CallerName == Offer.Seller)
             throw new InvalidOperationException("The seller cannot bid.");
-        RequireShort(CallerName!);
         bids[CallerName!] = new(CallerName!, seal);
         if (bids.Count > MaxBids)
             throw new InvalidOperationException($"The auction has {MaxBids} bids already.");
-        return Task.CompletedTask;
+        return AccountOf(CallerName!).RequireOpen();
     }
 
     public Task Close(int secondsToReveal)
@@ -100,11 +105,8 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         RequireSeller();
         Require(Phase.Open);
         ArgumentOutOfRangeException.ThrowIfLessThan(secondsToReveal, 10);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(secondsToReveal, 86_400);
-        var timeToReveal = TimeSpan.FromSeconds(secondsToReveal);
-        _deadline = Now + timeToReveal;
-        _outcome = new(Phase.Closed);
-        return RegisterOrUpdateReminder("deadline", timeToReveal, Timeout.InfiniteTimeSpan);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(secondsToReveal, MaxSecondsToReveal);
+        return CloseBidding(secondsToReveal);
     }
 
     public Task Reveal(long price, byte[] salt)
@@ -129,15 +131,34 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
         return Finish();
     }
 
-    public Task ReceiveReminder(string reminderName, TickStatus status) =>
-        _outcome.Phase == Phase.Closed ? Finish() : Task.CompletedTask;
-
-    public Task<Standing> Show() => Task.FromResult(new Standing(Key, Offer, [.. bids.Values], _deadline, _outcome));
-
-    private static void RequireShort(string name)
+    public Task Delete()
     {
-        if (name.Length > MaxNameLength)
-            throw new ArgumentException($"The names of auctions and bidders have at most {MaxNameLength} characters.");
+        Names.RequireOrganisation(Offer.Seller, CallerDomain);
+        Require(Phase.Ended);
+        DeleteGrain();
+        EraseHistory();
+        return Task.CompletedTask;
+    }
+
+    public Task ReceiveReminder(string reminderName, TickStatus status) =>
+        _outcome.Phase switch
+        {
+            Phase.Open => CloseBidding(MaxSecondsToReveal),
+            Phase.Closed => Finish(),
+            _ => Task.CompletedTask,
+        };
+
+    public Task<Standing?> Show() =>
+        Task.FromResult(_offer is null ? null : new Standing(Key, _offer, [.. bids.Values], _deadline, _outcome));
+
+    private IAccount AccountOf(string person) => GrainFactory.GetGrain<IAccount>(person);
+
+    private async Task CloseBidding(int secondsToReveal)
+    {
+        var timeToReveal = TimeSpan.FromSeconds(secondsToReveal);
+        _deadline = Now + timeToReveal;
+        _outcome = new(Phase.Closed);
+        await RegisterOrUpdateReminder("deadline", timeToReveal, Timeout.InfiniteTimeSpan);
     }
 
     /// <summary>Payment and delivery are one transaction.</summary>
@@ -164,7 +185,7 @@ public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<strin
     {
         try
         {
-            await Offer.Token.Settle(bidder, Offer.Seller, price);
+            await AccountOf(bidder).Settle(Offer.Seller, price);
             return true;
         }
         catch (CannotPayException)

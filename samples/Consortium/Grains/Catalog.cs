@@ -16,6 +16,7 @@ public interface ICatalog : IReplicatedGrain, IGrainWithStringKey
     [ReadOnly]
     Task<AssetPage> Between(string from, string before, int limit = 50, string? after = null);
 
+    /// <summary>Lists four auctions. Anybody can displace those, so a bidder must remember the ids of their own.</summary>
     [ReadOnly]
     Task<Standing[]> LatestAuctions();
 
@@ -25,7 +26,8 @@ public interface ICatalog : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <param name="Next">Pass it as <c>after</c> to get the next page; null on the last page.</param>
-public sealed record AssetPage(List<ListedAsset> Items, string? Next);
+/// <param name="Unindexed">How many assets the index lacks, because its getter has failed after an upgrade.</param>
+public sealed record AssetPage(List<ListedAsset> Items, string? Next, long Unindexed);
 
 public sealed record ListedAsset(string Id, Facts Facts);
 
@@ -50,15 +52,18 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
         return Load(FindKeys<IAsset>(nameof(Asset.Id), before == "" ? range : range.Before(before), after, limit));
     }
 
-    public Task<Standing[]> LatestAuctions()
+    public async Task<Standing[]> LatestAuctions()
     {
         var found = FindKeys<IAuction>(nameof(Auction.OpenedAt), ValueRange.All.Descending(), limit: 4);
-        return Task.WhenAll(found.Keys.Select(id => GrainFactory.GetGrain<IAuction>(id).Show()));
+        var auctions = await Task.WhenAll(found.Keys.Select(id => GrainFactory.GetGrain<IAuction>(id).Show()));
+        return [.. auctions.OfType<Standing>()];
     }
 
     public async Task<int> GiveAll(string colour, string to)
     {
         var found = FindKeys<IAsset>(nameof(Asset.ColourAndValue), ValueRange.Of(colour));
+        if (found.Unindexed > 0)
+            throw new InvalidOperationException("The index lacks some assets. Give them one by one.");
         if (found.Next is not null)
             throw new InvalidOperationException($"Too many assets are {colour}. Give them one by one.");
         foreach (var id in found.Keys)
@@ -71,6 +76,6 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
         List<ListedAsset> items = [];
         foreach (var id in found.Keys)
             items.Add(new(id, await GrainFactory.GetGrain<IAsset>(id).Read()));
-        return new(items, found.Next);
+        return new(items, found.Next, found.Unindexed);
     }
 }

@@ -2,7 +2,7 @@
 import { Commitment } from 'orleanspbft';
 import { activity, isUnresolved, read, send, write } from './calls.js';
 import { article, bold, byId, element, fetchText, note, row } from './dom.js';
-import { people, signIn } from './users.js';
+import { cluster, people, signIn } from './users.js';
 
 const secondsToReveal = 600;
 
@@ -10,6 +10,8 @@ let me;
 let historyOf = 'rug';
 
 const coin = () => me.client.grain('Token', 'coin');
+const account = (name = me.name) => me.client.grain('Account', name);
+const shownAccount = () => account(byId('holder').value);
 const catalog = () => me.client.grain('Catalog', 'all');
 const asset = (id) => me.client.grain('Asset', id);
 const auction = (id) => me.client.grain('Auction', id);
@@ -21,15 +23,36 @@ const coins = (amount) => `${BigInt(amount).toLocaleString('en')} coins`;
 const clock = (time) => new Date(time).toLocaleTimeString();
 const button = (text, action) => element('button', { type: 'button', onclick: () => act(action) }, text);
 const optionsOf = (persons) => persons.map(({ name }) => new Option(name));
-const others = () => people.filter(({ name }) => name !== me.name);
+const traders = people.filter(({ name }) => !name.startsWith('auditor@'));
+const others = () => traders.filter(({ name }) => name !== me.name);
 
 // Money
 
-onSubmit(byId('pay'), ({ to, amount }) => call(`pays ${coins(amount)} to ${to}`, coin(), 'Pay', { to, amount }));
+onSubmit(byId('pay'), ({ to, amount }) =>
+  call(`pays ${coins(amount)} to ${to}`, shownAccount(), 'Pay', { to, amount }),
+);
 onSubmit(byId('mint'), ({ amount }) => call(`proposes ${coins(amount)}`, coin(), 'ProposeMint', { amount }));
 
-function proposalView({ proposer, amount }) {
-  const approve = () => call(`approves ${coins(amount)} for ${proposer}`, coin(), 'ApproveMint', { proposer, amount });
+function paymentsView({ key, entries, last, isComplete }) {
+  const extent = isComplete ? '' : article(note(`From the newest ${entries.length} of ${last} entries.`));
+  return [...entries.map((entry) => paymentView(key, entry)), extent];
+}
+
+/** The replicas wrote these events, so they say what was paid, however the payer spelt the call. */
+function paymentView(key, { number, events }) {
+  const moved = events.find(({ name }) => name === 'Moved')?.data;
+  if (!moved) return '';
+  const text = `${coins(moved.amount)} from ${moved.from ?? 'the mint'} to ${moved.to ?? 'nobody'}`;
+  const prove = async () => {
+    const { receipt } = await account(key).history({ number, parts: 'Events' }); // without the balance
+    const detail = 'The receipt shows this payment, but no balance.';
+    activity.unshift({ verdict: 'Done', title: `${me.name} proves ${text}`, detail, receipt: receipt.text });
+  };
+  return element('article', { className: 'row' }, element('p', { className: 'grow' }, text), button('Prove', prove));
+}
+
+function proposalView({ proposer, number, amount }) {
+  const approve = () => call(`approves ${coins(amount)} for ${proposer}`, coin(), 'ApproveMint', { proposer, number });
   const text = element('p', { className: 'grow' }, `${proposer} proposes ${coins(amount)}`);
   return element('article', { className: 'row' }, text, button('Approve', approve));
 }
@@ -41,9 +64,13 @@ onSubmit(byId('register'), ({ asset: id, colour, size, value }) => {
   return call(`registers the ${id}`, asset(id), 'Create', { facts });
 });
 
-function assetsView({ items, next }) {
-  if (items.length === 0) return [article(note('No assets.'))];
-  return [...items.map(assetView), next ? article(note(`These are only the first ${items.length}.`)) : ''];
+function assetsView({ items, next, unindexed }) {
+  const remarks = [
+    items.length === 0 && 'No assets.',
+    next && `These are only the first ${items.length}.`,
+    unindexed > 0 && `The index lacks ${unindexed} assets, so some may be missing here.`,
+  ];
+  return [...items.map(assetView), ...remarks.filter(Boolean).map((remark) => article(note(remark)))];
 }
 
 function assetView({ id, facts }) {
@@ -51,8 +78,7 @@ function assetView({ id, facts }) {
   swatch.style.backgroundColor = facts.colour;
   const to = element('select', { ariaLabel: 'New owner' }, ...optionsOf(others()));
   const give = () => call(`gives the ${id} to ${to.value}`, asset(id), 'Give', { to: to.value });
-  const sell = () =>
-    call(`offers the ${id}`, auction(crypto.randomUUID()), 'Open', { asset: `Asset/${id}`, token: 'Token/coin' });
+  const sell = () => call(`offers the ${id}`, auction(watch(crypto.randomUUID())), 'Open', { asset: `Asset/${id}` });
   const showHistory = () => (historyOf = id);
   const forOwner = facts.owner === me.name ? [button('Sell', sell), button('Give to', give), to] : [];
   return article(
@@ -71,11 +97,31 @@ function historyView({ number, time, method, caller, changes }) {
 
 // Auctions
 
+const watchKey = () => `${cluster.id}/${me.name}/auctions`;
+const watched = () => JSON.parse(localStorage.getItem(watchKey())) ?? [];
+const setWatched = (ids) => localStorage.setItem(watchKey(), JSON.stringify([...new Set(ids)]));
+
+function watch(id) {
+  setWatched([...watched(), id]);
+  return id;
+}
+
+/** Reads the latest auctions, and the user's own, which a rival could otherwise hide behind newer ones. */
+async function readAuctions() {
+  const { value: latest } = await catalog().read('LatestAuctions');
+  const hidden = watched().filter((id) => !latest.some((standing) => standing.id === id));
+  const own = await Promise.all(hidden.map(async (id) => (await auction(id).read('Show')).value));
+  const auctions = [...own.filter(Boolean), ...latest];
+  const running = auctions.filter(({ outcome }) => outcome.phase !== 'Ended').map(({ id }) => id);
+  setWatched(watched().filter((id) => running.includes(id)));
+  return { value: auctions };
+}
+
 async function bid(id, price) {
   const salt = Commitment.newSalt();
   const seal = await Commitment.create({ salt, grain: `Auction/${id}`, committer: me.name, value: price });
   localStorage.setItem(seal, JSON.stringify({ price, salt })); // without these, the bid stays sealed
-  await call('makes a sealed bid', auction(id), 'Bid', { seal });
+  await call('makes a sealed bid', auction(watch(id)), 'Bid', { seal });
 }
 
 /** Both calls disclose the price. So the page offers this only once a receipt has proven that the bidding is closed. */
@@ -83,8 +129,10 @@ async function reveal(id, seal) {
   const opening = localStorage.getItem(seal);
   if (!opening) throw new Error('Reveal this bid in the browser that made it.');
   const { price, salt } = JSON.parse(opening);
-  const allowance = { spender: `Auction/${id}`, amount: price };
-  if (await call(`lets the auction collect ${coins(price)}`, coin(), 'Approve', allowance))
+  const spender = `Auction/${id}`;
+  const { value: current } = await account().read('Allowance', { spender });
+  const allowance = { spender, current, amount: price };
+  if (await call(`lets the auction collect ${coins(price)}`, account(), 'Approve', allowance))
     await call(`reveals a bid of ${coins(price)}`, auction(id), 'Reveal', { price, salt });
 }
 
@@ -107,7 +155,7 @@ function auctionView(standing) {
 }
 
 function sellerControls({ id, outcome }) {
-  const close = () => call('closes the bidding', auction(id), 'Close', { secondsToReveal });
+  const close = () => call('closes the bidding', auction(watch(id)), 'Close', { secondsToReveal });
   const end = () => call('ends the auction', auction(id), 'End');
   return row(outcome.phase === 'Open' ? button('Close bidding', close) : button('End auction', end));
 }
@@ -150,10 +198,11 @@ async function show(part, reading, view) {
 function refresh() {
   byId('history-title').textContent = `History of the ${historyOf}`;
   return Promise.all([
-    show('balance', coin().read('BalanceOf', { owner: me.name }), (balance) => [bold(coins(balance))]),
+    show('balance', shownAccount().read('Balance'), (balance) => [bold(coins(balance))]),
+    show('payments', shownAccount().history({ limit: 3 }), paymentsView),
     show('proposals', coin().read('Proposals'), (proposals) => proposals.map(proposalView)),
-    show('auctions', catalog().read('LatestAuctions'), (auctions) => auctions.map(auctionView)),
-    show('assets', catalog().read('Find', { field: 'owner', value: byId('owner').value }), assetsView),
+    show('auctions', readAuctions(), (auctions) => auctions.map(auctionView)),
+    show('assets', catalog().read('Find', { field: 'owner', value: byId('owner').value, limit: 50 }), assetsView),
     show('history', asset(historyOf).history(), ({ entries }) => entries.map(historyView)),
   ]);
 }
@@ -191,13 +240,15 @@ async function changePerson() {
     `Your key ${me.signer.id.slice(0, 8)} is in this browser, and no script can export it.`,
   );
   byId('pay').elements.to.replaceChildren(...optionsOf(others()));
-  byId('owner').value = me.name;
+  const own = traders.find(({ name }) => name === me.name) ?? traders.find(({ domain }) => domain === me.domain);
+  byId('owner').value = byId('holder').value = own.name;
 }
 
 byId('person').append(...optionsOf(people));
-byId('owner').append(...optionsOf(people));
+byId('owner').append(...optionsOf(traders));
+byId('holder').append(...optionsOf(traders));
 byId('person').onchange = () => act(changePerson);
-byId('owner').onchange = () => act();
+byId('owner').onchange = byId('holder').onchange = () => act();
 byId('refresh').onclick = () => act();
 byId('lie').onchange = () => act(() => fetchText(`/lie/${byId('lie').value}`, { method: 'PUT' }));
 byId('lie').value = await fetchText('/lie');

@@ -76,6 +76,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <summary>What the grain threw in the last call, with its stack trace; null if it threw nothing.</summary>
     public Exception? LastFailure { get; private set; }
 
+    /// <summary>Makes the replicas behave as if the state had reached its quota.</summary>
+    internal bool IsStateFull { get; set; }
+
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
@@ -369,7 +372,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 Microseconds,
                 isOrdered ? ++_sequence : 0,
                 import,
-                [.. Members]
+                [.. Members],
+                IsStateFull: IsStateFull
             );
             var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
             var first = outcomes[0];

@@ -20,7 +20,8 @@ internal sealed record TestOperation(
     long Sequence,
     string? Import = null,
     string[]? Members = null,
-    byte[]? Agreed = null
+    byte[]? Agreed = null,
+    bool IsStateFull = false
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
@@ -158,7 +159,10 @@ internal sealed class TestReplica : IGrainServiceObserver
             new(operation.Sequence),
             0,
             (ulong)operation.Sequence
-        );
+        )
+        {
+            IsStateFull = operation.IsStateFull,
+        };
         if (operation.Sequence == 0)
             return new(_state.RunAlone(operation.Operation, context, isRead: true));
         if (operation.Agreed is { } outcome)

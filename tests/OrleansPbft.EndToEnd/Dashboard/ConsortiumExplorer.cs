@@ -18,8 +18,6 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
 
     private ILocator History => Page.Locator(".history > li");
 
-    private ILocator Balances => Page.GetByRole(AriaRole.Region, new() { Name = "balances" });
-
     private ILocator Proposals => Page.GetByRole(AriaRole.Region, new() { Name = "proposals" });
 
     public async Task CheckAsync()
@@ -45,26 +43,23 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
 
     private async Task CheckCallsForUsersAsync()
     {
-        await Expect(History).ToHaveCountAsync(7);
+        await Expect(History).ToHaveCountAsync(3);
         await Expect(History.First.Locator(".origin b")).ToHaveTextAsync("bob@bank");
         await Expect(History.Last.Locator(".origin b")).ToHaveTextAsync("ada@gallery");
-        await Expect(Page.Locator("#grain-methods form > button"))
-            .ToHaveTextAsync(["Allowance", "Approve", "BalanceOf", "Info", "Pay", "PayFrom", "Proposals", "WhoAmI"]);
+        await Expect(Page.Locator("#grain-methods form > button")).ToHaveTextAsync(["Proposals", "Supply"]);
         await Expect(Page.Locator("#grain-methods")).ToContainTextAsync("only for clients with the role minter.");
-        var shown = Form("Info").Locator("output");
-        await Button("Info").ClickAsync();
+        var shown = Form("Supply").Locator("output");
+        await Button("Supply").ClickAsync();
         await Expect(shown).ToContainTextAsync("4000");
 
         await ActForAsync("kim", "minter");
         await Form("ApproveMint").GetByLabel("proposer").FillAsync("bob@bank");
-        await SubmitAsync(Form("ApproveMint").GetByLabel("amount"), "500");
+        await SubmitAsync(Form("ApproveMint").GetByLabel("number"), "2");
 
         await Expect(shown).ToBeEmptyAsync();
         await Expect(Page.Locator("#grain-state")).ToContainTextAsync("supply4500");
         await Expect(History.First).ToContainTextAsync("by kim@gallery, says silo@gallery");
-        await Expect(Balances.Locator("td"))
-            .ToHaveTextAsync(["ada@gallery", "1000", "bob@bank", "1500", "eve@bank", "1000", "sam@gallery", "1000"]);
-        await Expect(History.First).ToContainTextAsync("1000 → 1500");
+        await Expect(History.First).ToContainTextAsync("4000 → 4500");
         await Expect(Page.Locator("#grain-calls")).ToContainTextAsync("ada@gallery");
         await ScreenshotTests.TakeIfWantedAsync(Page, "dashboard-grain.png");
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-grain");
@@ -73,18 +68,18 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
     private async Task CheckReceiptsAsync()
     {
         await Page.GetByRole(AriaRole.Checkbox, new() { Name = "values" }).CheckAsync();
-        var proven = Assert.Single(Receipt.Verify(await DownloadAsync("Receipt of entry 8"), cluster).History!.Entries);
-        Assert.Equal((8, "kim@gallery"), (proven.Number, proven.Caller!.User));
-        Assert.Contains(proven.Changes!, static change => change.Name == "balances");
+        var proven = Assert.Single(Receipt.Verify(await DownloadAsync("Receipt of entry 4"), cluster).History!.Entries);
+        Assert.Equal((4, "kim@gallery"), (proven.Number, proven.Caller!.User));
+        Assert.Contains(proven.Changes!, static change => change.Name == "supply");
 
         // The silo's own key may not read the history. The receipt of the call reveals more, so it is only suggested.
         await Page.GetByLabel("For the user").ClearAsync();
-        await Button("Receipt of entry 8").ClickAsync();
+        await Button("Receipt of entry 4").ClickAsync();
         await Expect(Page.Locator("#history-problem")).ToContainTextAsync("reveals its arguments and its result");
         await Expect(Page.Locator("#receipt-dialog")).ToBeHiddenAsync();
         await DashboardPage.SaveAsync(Page, "explorer-refused.png");
         Assert.Contains(
-            ".ApproveMint(proposer: \"bob@bank\", amount: 500)",
+            ".ApproveMint(proposer: \"bob@bank\", number: 2)",
             Receipt.Verify(await DownloadAsync("Get the call’s receipt"), cluster).Entry.Call!.OperationText,
             StringComparison.Ordinal
         );
@@ -106,7 +101,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Button("More entries").ClickAsync();
         await Expect(Proposals.Locator("tbody tr")).ToHaveCountAsync(11);
         await Button("Older entries").ClickAsync();
-        await Expect(History).ToHaveCountAsync(19);
+        await Expect(History).ToHaveCountAsync(15);
         await Proposals.GetByText("Filter").ClickAsync();
         await Proposals.GetByLabel("Compare").SelectOptionAsync("begins with");
         await SubmitAsync(Proposals.GetByLabel("prefix"), "user2");
@@ -214,7 +209,8 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
     private async Task CheckWaitingWorkAsync()
     {
         using var http = new HttpClient { BaseAddress = new(new(Page.Url), "/v1/grains/") };
-        http.DefaultRequestHeaders.Add("Pbft-User", """{"name":"kim@gallery","roles":["registrar"]}""");
+        http.DefaultRequestHeaders.Add("Pbft-User", """{"name":"kim@gallery","roles":["registrar","minter"]}""");
+        await CallAsync("Account/Open?key=kim@gallery", new { });
         await CallAsync(
             "Asset/Create?key=clock",
             new
@@ -228,7 +224,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
                 },
             }
         );
-        await CallAsync("Auction/Open?key=second", new { asset = "Asset/clock", token = "Token/coin" });
+        await CallAsync("Auction/Open?key=second", new { asset = "Asset/clock" });
         await CallAsync("Auction/Close?key=second", new { secondsToReveal = 3600 });
 
         await OpenAsync("Auction/second");

@@ -14,6 +14,10 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     /// <summary>Pays to another account. Either both change or none. Only the owner can.</summary>
     Task Transfer(IAccount to, long cents);
 
+    /// <summary>Erases the history, to free space. This also works when the state has reached its quota.</summary>
+    [Authorize(Roles = "teller"), AllowWhenFull]
+    Task Prune();
+
     /// <summary>The other half of a transfer.</summary>
     [GrainsOnly(typeof(IAccount))]
     Task Receive(long cents);
@@ -39,11 +43,14 @@ public sealed class Account : ReplicatedGrain, IAccount
 {
     private long _cents;
 
-    // Other organisations may have tellers too, who must not create this bank's money.
-    public Task<long> Deposit(long cents) =>
-        CallerDomain == "bank"
-            ? Task.FromResult(Add(cents))
-            : throw new UnauthorizedAccessException("Only the bank's tellers can pay cash in.");
+    public Task<long> Deposit(long cents)
+    {
+        RequireBank();
+        // Several rows repeat the key, so a long one would let a caller fill the state quickly.
+        if (Key.Length > 64 || !Key.EndsWith("@bank", StringComparison.Ordinal))
+            throw new ArgumentException("An account's name ends with @bank, and has at most 64 characters.");
+        return Task.FromResult(Add(cents));
+    }
 
     public Task Transfer(IAccount to, long cents)
     {
@@ -55,10 +62,17 @@ public sealed class Account : ReplicatedGrain, IAccount
         return to.Receive(cents);
     }
 
+    public Task Prune()
+    {
+        RequireBank();
+        RequireOpen();
+        EraseHistory();
+        return Task.CompletedTask;
+    }
+
     public Task Receive(long cents)
     {
-        if (!Exists)
-            throw new InvalidOperationException($"There is no account {Key}.");
+        RequireOpen();
         Publish(new Received(CallingGrain!.GetPrimaryKeyString(), cents));
         return Task.FromResult(Add(cents));
     }
@@ -71,6 +85,19 @@ public sealed class Account : ReplicatedGrain, IAccount
 
     private long Add(long cents) =>
         cents > 0 ? _cents = checked(_cents + cents) : throw new ArgumentException("An amount is at least one cent.");
+
+    private void RequireOpen()
+    {
+        if (!Exists)
+            throw new InvalidOperationException($"There is no account {Key}.");
+    }
+
+    // Other organisations may have tellers too, who must not create this bank's money.
+    private void RequireBank()
+    {
+        if (CallerDomain != "bank")
+            throw new UnauthorizedAccessException("Only the bank's tellers can do that.");
+    }
 
     private void RequireOwner()
     {
