@@ -7,8 +7,7 @@ internal sealed class OwnerFeature : CallFeature
 {
     private const int MaxOwners = 32;
 
-    private static readonly string Limits =
-        $"at most {MaxOwners} strings of at most {UserName.MaxChars} characters";
+    private static readonly string Limits = $"at most {MaxOwners} strings of at most {UserName.MaxChars} characters";
 
     public override RowKind[] Rows =>
         [new(OwnerStore.Prefix, OnImport.Copy), new(OwnerStore.PeriodsKey, OnImport.Copy)];
