@@ -33,7 +33,7 @@ internal sealed class ReplicatedGrainService(
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
-    private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, state =>
+    private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, GrainFeatures.Rows, state =>
         GrainFeatures.ForBatches(state, classes, observer)
     );
 

@@ -13,17 +13,16 @@ internal sealed class GrainOutcomeApplier(
     OrderedStore store,
     ReminderClock? clock,
     IGrainServiceObserver? observer,
+    RowKind[] rows,
     Func<ServiceState, BatchFeature[]> createFeatures
 ) : IOutcomeApplier
 {
     private const int MaxRecordedOperations = 256;
     private const int MaxChangedTopics = 100_000;
 
-    private static readonly byte[][] CommonRows =
+    private readonly byte[][] _commonRows =
     [
-        .. GrainFeatures
-            .Rows.Where(static kind => kind.IsCommon)
-            .Select(static kind => Encoding.UTF8.GetBytes(kind.Prefix)),
+        .. rows.Where(static kind => kind.IsCommon).Select(static kind => Encoding.UTF8.GetBytes(kind.Prefix)),
     ];
 
     private readonly Queue<(long Sequence, List<GrainCallTrace> Calls)> _recorded = [];
@@ -91,10 +90,7 @@ internal sealed class GrainOutcomeApplier(
         _lastCalledAt = context.Timestamp;
         var read = OperationNotes.Read(notes);
         if (read.Member is not null)
-            Growth.Add(
-                read.Member,
-                changes.Sum(static row => IsCommon(row.After) ? 0L : row.After.Size - row.Before.Size)
-            );
+            Growth.Add(read.Member, changes.Sum(row => IsCommon(row.After) ? 0L : row.After.Size - row.Before.Size));
         foreach (var feature in Features)
             feature.OnApplied(context with { Member = read.Member }, changes);
         Follow(read);
@@ -176,9 +172,9 @@ internal sealed class GrainOutcomeApplier(
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
 
     /// <summary>True for a row of a kind that counts for no member, and for the marker that hides such rows.</summary>
-    private static bool IsCommon(Row row)
+    private bool IsCommon(Row row)
     {
-        foreach (var prefix in CommonRows)
+        foreach (var prefix in _commonRows)
         {
             if (row.KeySpan.TrimStart(OrderedStore.HiddenMark).StartsWith(prefix))
                 return true;

@@ -129,8 +129,8 @@ internal sealed record EpochCertificate(ConfigurationChanges Changes, CertifiedS
     }
 
     /// <summary>Returns true if the epoch had ended before the sequence number or the time of a ledger's entry.</summary>
-    public bool EndsBefore(LedgerLeaf leaf) =>
-        leaf.Sequence.Value > State.Sequence || leaf.Time.Microseconds > State.Read().Header.Timestamp.Microseconds;
+    public bool EndsBefore(SequenceNumber sequence, Instant time) =>
+        sequence.Value > State.Sequence || time.Microseconds > State.Read().Header.Timestamp.Microseconds;
 
     /// <summary>Reads the claimed digest of the next configuration, unverified; zero if there is none.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>

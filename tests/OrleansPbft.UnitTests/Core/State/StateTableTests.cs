@@ -396,7 +396,7 @@ public sealed class StateTableTests
         Assert.True(again.State.Restore(again.State.Store.State!));
 
         Assert.Equal(
-            (state.Digest, state.State.Checkpoint.Header.Tables[0].Count),
+            (state.Digest, state.State.Checkpoint.Header.Tables[0].Count + 1), // and looks for the members' counters
             (again.Digest, state.Storage.Reads)
         );
     }
