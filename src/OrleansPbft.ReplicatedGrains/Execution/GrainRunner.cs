@@ -194,7 +194,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             var value = call.InTransaction(caller, transaction =>
                 (earlier = guard.Begin(transaction)) is null ? Dispatch(transaction, guard.Request) : default
             );
-            var isExempt = quota.IsExempt; // the id must not keep a deletion from freeing a full state
+            // The id must not keep a deletion from freeing a full state. Without the reserve, the call must also pay for it.
+            var isExempt = quota.IsExempt && (!call.Ordered!.Context.IsStateFull || guard.TryUseReserve());
             var result = earlier ?? guard.OnReturned(value);
             if (!isExempt)
                 quota.Require();

@@ -32,6 +32,17 @@ internal abstract class CallIdGuard(RunningCall call, GrainCall request)
     /// <summary>Begins the call's transaction. Returns the answer if the call must not run.</summary>
     public abstract OperationResult? Begin(GrainTransaction transaction);
 
+    /// <summary>Counts the id of a deletion in its member's reserve for a full state. Returns false if that is used up.</summary>
+    public bool TryUseReserve()
+    {
+        if (Reserved is not var (key, row))
+            return true; // no id will be stored
+        if (Ids.FindReserve(Context.Member, call.Runner.Options) is not { } room)
+            return false;
+        Reserved = (key, row with { SecondRoom = room });
+        return true;
+    }
+
     /// <summary>Stores what the call has returned, and returns the final answer.</summary>
     /// <exception cref="ResultTooLargeException">The answer would not fit into a reply.</exception>
     public abstract OperationResult OnReturned(ReadOnlyMemory<byte> value);

@@ -21,6 +21,8 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     private const long MaxBytesOfUser = 16 << 20; // or of a signer
     private const long MaxFailureBytesOfUser = 1 << 20;
     private const int RoomsForFailures = 16; // of keys in the quota, and at least of users in that of a key
+    private const int ReservesInQuota = 128;
+    private const long MinReserveBytes = 128 << 10;
     private const int MaxSmallResultBytes = 1 << 10;
     private const int RoomPerId = 1000; // beside the result
 
@@ -122,7 +124,11 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             {
                 Room = room,
             }
-            : new(spent.ExpiresAt, spent.Digest, Result: default, Room: null, SpentIdKind.ResultDropped);
+            : spent with
+            {
+                Result = default,
+                Kind = SpentIdKind.ResultDropped,
+            };
     }
 
     /// <summary>Counts a failure in the rooms of its key and its user. Returns null if one of them is used up.</summary>
@@ -142,9 +148,17 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
             ? spent with
             {
                 Room = room,
-                RoomOfUser = roomOfUser,
+                SecondRoom = roomOfUser,
             }
             : null;
+    }
+
+    /// <summary>Returns the room for the ids of a member's deletions in a full state; null if it is used up.</summary>
+    /// <remarks>An id can be larger than what its call frees, so without a limit such calls would grow a full state.</remarks>
+    public string? FindReserve(string? member, ProtocolOptions options)
+    {
+        var room = $"{Rooms}full/{member}";
+        return state.Get<long>(room) < Math.Max(MinReserveBytes, options.MaxStateBytes / ReservesInQuota) ? room : null;
     }
 
     private static string HashedKey(string prefix, ClientId owner, string name)
@@ -162,7 +176,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     private void Count(SpentId spent, int sign)
     {
         Count(spent.Room, sign * (spent.Result.Length + RoomPerId));
-        Count(spent.RoomOfUser, sign * (spent.Result.Length + RoomPerId));
+        Count(spent.SecondRoom, sign * (spent.Result.Length + RoomPerId));
     }
 
     private void Count(string? room, long bytes)

@@ -18,14 +18,14 @@ internal enum SpentIdKind
 /// <summary>The row of one call id. It is stored as an array, because names would double its size.</summary>
 /// <param name="Digest">The <see cref="CallDigest"/>.</param>
 /// <param name="Room">The key of the counter in which the row counts; null if its owner has no limit.</param>
-/// <param name="RoomOfUser">The key of a second counter, for the failure of a user's call.</param>
+/// <param name="SecondRoom">The key of a second counter, for the failure of a user's call, or for a deletion in a full state.</param>
 internal readonly record struct SpentId(
     Instant ExpiresAt,
     ReadOnlyMemory<byte> Digest,
     ReadOnlyMemory<byte> Result,
     string? Room,
     SpentIdKind Kind = SpentIdKind.Returned,
-    string? RoomOfUser = null
+    string? SecondRoom = null
 )
 {
     private const int MinMembers = 4;
@@ -65,7 +65,7 @@ internal readonly record struct SpentId(
     {
         using var buffer = MessagePackBuffer.Rent();
         var writer = new MessagePackWriter(buffer.Bytes);
-        writer.WriteArrayHeader(RoomOfUser is null ? MinMembers : MinMembers + 1);
+        writer.WriteArrayHeader(SecondRoom is null ? MinMembers : MinMembers + 1);
         writer.Write(ExpiresAt.Microseconds);
         writer.Write(Digest.Span);
         if (Kind == SpentIdKind.ResultDropped)
@@ -75,8 +75,8 @@ internal readonly record struct SpentId(
         else
             writer.WriteString(Result.Span);
         writer.Write(Room);
-        if (RoomOfUser is not null)
-            writer.Write(RoomOfUser);
+        if (SecondRoom is not null)
+            writer.Write(SecondRoom);
         writer.Flush();
         state.PutBytes(key, buffer.Bytes.WrittenSpan);
     }

@@ -80,6 +80,30 @@ public sealed class MemberQuotaTests
     }
 
     [Fact]
+    public void The_ids_of_tiny_deletions_stop_at_a_reserve_that_each_member_has_and_that_returns_when_they_expire()
+    {
+        foreach (var key in (string[])[Ada, Eve])
+            _cluster.Call(key, ShelfCall(key, nameof(IShelf.Resize), Piece));
+        Fill(Eve);
+        Fill(Ada);
+
+        var accepted = Enumerable.Range(1, 300).TakeWhile(bytes => TryFree(Eve, bytes)).Count();
+
+        Assert.InRange(accepted, 100, 150);
+        Assert.True(TryFree(Ada, 1));
+        Assert.True(TryFree(Eve, 1000)); // this deletion pays for its id
+        Assert.False(TryFree(Eve, 1001));
+        _cluster.Wait(TimeSpan.FromDays(2));
+        Poll();
+        Fill(Eve);
+        Assert.True(TryFree(Eve, 1001));
+
+        bool TryFree(string key, int bytes) =>
+            _cluster.Submit(key, ShelfCall(key, nameof(IShelf.Resize), Piece - bytes) with { Id = $"{bytes}" }).Status
+            == ExecutionStatus.Done;
+    }
+
+    [Fact]
     public void Deleting_the_data_of_others_saves_up_no_room_and_takes_none_of_theirs()
     {
         for (var round = 0; round < 60; round++)
