@@ -58,6 +58,9 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
     /// <summary>Gives a person's name and roles to a key, and revokes that person's earlier key.</summary>
     public async Task EnrollAsync(Person person, KeyConsent consent)
     {
+        // The replicas would refuse such a consent only after the earlier key has been revoked.
+        if (consent.Name != person.Name)
+            throw new ArgumentException($"The key has not consented to the name {person.Name}.", nameof(consent));
         await _enrolling.WaitAsync();
         try
         {

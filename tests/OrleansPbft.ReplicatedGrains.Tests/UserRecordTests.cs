@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -7,29 +8,47 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class UserRecordTests
 {
     [Fact]
-    public void The_first_write_for_a_user_can_be_a_deletion_in_a_full_state()
+    public void The_first_write_for_a_user_in_a_full_state_must_free_more_than_that_record_takes()
     {
         var grains = new ExecutedGrains(typeof(Dossier));
         var server = ExecutedGrains.Authority;
         grains.Call(GrainCall.SetRoles($"{server}", "web", []));
         grains.Call(GrainCall.AllowUsers($"{server}", new("bank", [])));
-        grains.Call(ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Rename), "four"));
-        var shorten = ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Replace), "one") with
-        {
-            User = new("ada@bank", []),
-        };
+        grains.Call(ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Rename), new string('x', 300)));
 
-        grains.Service.Apply(
-            shorten.Encode(),
-            new()
-            {
-                Client = server,
-                IsStateFull = true,
-                Sequence = new(9),
-            }
-        );
+        Assert.Throws<OperationRejectedException>(() => Shorten(299));
+        Shorten(1);
 
         Assert.True(new ClientDirectory(grains.Service.Values, []).HasUser("ada@bank"));
+
+        void Shorten(int chars)
+        {
+            var call = ExecutedGrains.CallOf<Dossier>(nameof(IDossier.Replace), new string('x', chars));
+            grains.Service.Apply(
+                (call with { User = new("ada@bank", []) }).Encode(),
+                new()
+                {
+                    Client = server,
+                    IsStateFull = true,
+                    Sequence = new(9),
+                }
+            );
+        }
+    }
+
+    [Fact]
+    public void A_consent_is_verified_also_for_a_name_without_a_domain()
+    {
+        using var key = KeyPair.Create();
+        var grains = new ExecutedGrains(typeof(Dossier));
+
+        Assert.Throws<OperationRejectedException>(() =>
+            grains.Service.Apply(
+                GrainCall.SetRoles($"{KeyConsent.Create(key, "bob")}", "ada", []).Encode(),
+                new() { Client = ExecutedGrains.Authority, Sequence = new(1) }
+            )
+        );
+        grains.Call(GrainCall.SetRoles($"{KeyConsent.Create(key, "ada")}", "ada", []));
     }
 
     [Theory]

@@ -28,8 +28,9 @@ internal sealed class ClientListClient(IPbftClient client)
         if (!authority.Cluster.Services.Contains(IClientList.ServiceName))
             return;
         var list = new ClientListClient(authority);
+        var label = Domain.IsRole(name) ? name : $"{consent.Client}"; // the list cannot hold each name of a moved user
         if (await list.FindAsync(consent.Client, cancellationToken) is null)
-            await list.ChangeAsync(new AllowClient($"{consent.Client}", name, $"{consent}"), cancellationToken);
+            await list.ChangeAsync(new AllowClient($"{consent.Client}", label, $"{consent}"), cancellationToken);
     }
 
     /// <exception cref="PbftOperationException">The replicas refuse the change.</exception>

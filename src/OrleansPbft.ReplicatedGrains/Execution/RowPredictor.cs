@@ -1,6 +1,7 @@
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -43,7 +43,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             new(ById, OnImport.Convert, Recovery: OnRecovery.Report),
             new(Former, OnImport.Convert),
             new(ByName, OnImport.Rebuild),
-            new(Users, OnImport.Merge, InQuota.Ignored),
+            new(Users, OnImport.Merge),
         ];
 
     public static bool Contains(ServiceState state, ClientId client) => state.Contains($"{ById}{client}");
@@ -101,9 +101,12 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         return page;
     }
 
+    /// <param name="isMoved">True for a user who has moved from a server. She keeps her name, which may be in any script.</param>
     /// <exception cref="OperationRejectedException">The name is malformed.</exception>
-    public static void RequireName(string name)
+    public static void RequireName(string name, bool isMoved)
     {
+        if (isMoved && UserName.IsValid(name) && Domain.IsName(Domain.In(name) ?? ""))
+            return;
         if (!Domain.IsRole(name) || name[0] == '@' || (Domain.In(name) is { } domain && !Domain.IsName(domain)))
             throw new OperationRejectedException(
                 $"A name has {Domain.RoleRule}. It may end with one @ and a domain, which has {Domain.NameRule}."
@@ -114,7 +117,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <exception cref="OperationRejectedException">The entry is malformed, its name is in use, or the client has another.</exception>
     public void Set(ClientId client, ClientInfo entry)
     {
-        RequireName(entry.Name);
+        RequireName(entry.Name, entry.IsMovedFromServer);
         if (entry.Users is { } grant && !Domain.IsName(grant.Domain))
             throw new OperationRejectedException($"A domain has {Domain.NameRule}.");
         entry = MapRoles(entry with { Id = $"{client}" }, Normalize);

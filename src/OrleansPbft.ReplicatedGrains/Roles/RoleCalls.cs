@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -17,8 +18,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
 
     private const string NoDomain = HistoryText.NoDomain;
 
-    // Exceeds what the last batch before a full state can add, with the default options.
-    private const int ReserveBytes = 2 << 20;
+    private const int MinChangesPerHour = 16;
+    private const long QuotaBytesPerChange = 128 << 20;
 
     private readonly ClientDirectory _clients = transaction.Clients;
     private readonly RoleAuthorityList _authority = transaction.RoleAuthority;
@@ -44,7 +45,8 @@ internal sealed class RoleCalls(GrainTransaction transaction)
     {
         var domain = RequireAuthority();
         var client = KeyConsent.TryParse(idOrConsent, out var consent) ? consent.Client : ParseId(idOrConsent);
-        ClientDirectory.RequireName(name);
+        var isMoved = movesUser || _clients.HasUser(name);
+        ClientDirectory.RequireName(name, isMoved);
         var before = FindOwn(
             domain,
             client,
@@ -55,18 +57,18 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             Users = before?.Users,
             Domain = _clients.DomainOf(name),
             IsRelayed = isRelayed || before is { IsRelayed: true },
-            IsMovedFromServer = movesUser || _clients.HasUser(name),
+            IsMovedFromServer = isMoved,
         };
         if (entry is { IsRelayed: true, Domain: null })
             throw new OperationRejectedException(
                 "The name of a user whose calls are relayed must end with @ and the relay's domain."
             );
         RequireApproved(domain, entry.Domain, roles, "give only names that");
-        if (entry.Domain is not null && (consent is not null || (domain is not null && before is null)))
+        if (consent is not null || (domain is not null && before is null))
         {
             GrainMeter.Charge(GrainPrices.StepsPerSignature);
             // With one @, a consent to the imported name ada would also be one to ada@bank, who may be somebody else.
-            KeyConsent.Require(idOrConsent, client, Domain.In(name) is null ? $"{name}@@{entry.Domain}" : name);
+            KeyConsent.Require(idOrConsent, client, Domain.In(name) == entry.Domain ? name : $"{name}@@{entry.Domain}");
         }
 
         if (movesUser)
@@ -185,30 +187,42 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             : throw new UnauthorizedAccessException($"The key {client} does not belong to {domain.Name}. {advice}");
     }
 
-    /// <summary>True while a member may replace keys beyond its share of the quota. Nobody can delete that history.</summary>
-    private bool HasRoomToReplace() =>
-        transaction.Ordered.Context is not { Quota: { } quota, Member: { } member }
-        || quota.Growth.GetValueOrDefault(member) < quota.Limit + ReserveBytes + (quota.Limit / 32);
+    /// <summary>Limits how fast a domain replaces keys in a full state, because nobody can delete the history of that.</summary>
+    /// <remarks>The limit follows from the domain's own history, so no domain can use up that of another.</remarks>
+    private void RequireRate(GrainPath subject)
+    {
+        var context = transaction.Ordered.Context;
+        var limit = Math.Max(MinChangesPerHour, transaction.Call!.Runner.Options.MaxStateBytes / QuotaBytesPerChange);
+        if (
+            context.IsStateFull
+            && new HistoryStore(transaction.State, subject).FindTime(beforeLast: limit) is { } time
+            && context.Timestamp < time.Plus(TimeSpan.FromHours(1))
+        )
+            throw new OperationRejectedException(
+                StateQuota.Describe(
+                    context,
+                    $"so a domain can replace a key only while it makes at most {limit} changes in an hour. Try again later"
+                )
+            );
+    }
 
     private ClientInfo? Replace(string method, Domain? domain, ClientId client, ClientInfo? before, ClientInfo? after)
     {
         var isReplacement = before is null && after is not null && _clients.IsOfKey(after.Name);
+        GrainPath subject = new(HistorySubject, domain?.Name ?? NoDomain);
         var revision = transaction.State.Revision;
         if (after is null)
             _clients.Remove(client);
         else
             _clients.Set(client, after);
         if (transaction.State.Revision != revision)
-            HistoryFeature.Append(
-                transaction,
-                new(HistorySubject, domain?.Name ?? NoDomain),
-                method,
-                [.. Describe(before, _clients.FindStored(client))]
-            );
+            HistoryFeature.Append(transaction, subject, method, [.. Describe(before, _clients.FindStored(client))]);
+        if (isReplacement)
+            RequireRate(subject);
 
         // A thief could otherwise keep a stolen key's rights by filling the state. Each right can be taken only once.
         // A lost key must not stay lost either.
-        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after) || (isReplacement && HasRoomToReplace());
+        transaction.Ordered.IsExemptFromQuota = IsReduction(before, after) || isReplacement;
         return _clients.Find(client);
     }
 }

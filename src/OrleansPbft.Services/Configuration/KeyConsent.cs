@@ -60,7 +60,7 @@ public sealed class KeyConsent
             ? consent
             : throw new FormatException("The text is not a key's consent, as 'pbft keys consent' prints it.");
 
-    /// <summary>Formats the consent as one word.</summary>
+    /// <summary>Formats the consent as one line.</summary>
     /// <returns>The name, the public key and the signature, with colons. The last two have 128 hexadecimal digits each.</returns>
     public override string ToString() => _signed.ToString();
 
@@ -74,7 +74,8 @@ public sealed class KeyConsent
         name.Split('@') switch
         {
             [var organisation] => IClientList.IsName(organisation),
-            ([_, _] or [_, "", _]) and [var local, .., var domain] => Domain.IsRole(local) && Domain.IsName(domain),
+            [_, var domain] => UserName.IsValid(name) && Domain.IsName(domain),
+            [var imported, "", var domain] => Domain.IsRole(imported) && Domain.IsName(domain),
             _ => false,
         };
 

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>A key's signature of a statement about a name, as one word that people can pass on.</summary>
+/// <summary>A key's signature of a statement about a name, as one line that people can pass on.</summary>
 internal sealed record SignedName(string Name, PublicKey Key, byte[] Signature)
 {
     /// <returns>Null if the text is malformed. Neither the name nor the signature is checked.</returns>

@@ -69,6 +69,12 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         return reschedules;
     }
 
+    /// <summary>Gets the time of the entry that is so many places before the newest; null if none is kept there.</summary>
+    public Instant? FindTime(long beforeLast) =>
+        Header is var header && header.Last - beforeLast >= header.First
+            ? new Instant(state.Decode<StoredEntry>(Load(header, header.Last - beforeLast)).Time)
+            : null;
+
     /// <summary>Hides all entries at once, however many there are. Returns false if there were none.</summary>
     public bool Erase()
     {

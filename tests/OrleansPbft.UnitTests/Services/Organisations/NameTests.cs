@@ -3,6 +3,7 @@ using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services.Tests.SignedCalls;
 using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Tests;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
 
 namespace OrleansPbft.Services.Tests.Organisations;
@@ -66,6 +67,12 @@ public sealed class NameTests
     [InlineData("ada\u00A0")]
     [InlineData("ada\u3164")]
     [InlineData("ada\U000E0041")]
+    [InlineData("ada\u070F")]
+    [InlineData("ada\U0001107F")]
+    [InlineData("ada\U000110BD")]
+    [InlineData("ada\U00013441")]
+    [InlineData("ada\U00016FE4")]
+    [InlineData("ada\U0001D159")]
     [InlineData("ada\n")]
     [InlineData(" ada")]
     [InlineData("ada ")]
@@ -75,6 +82,7 @@ public sealed class NameTests
         var call = GrainCall.WhoAmI with { User = new($"{local}@rival", []) };
 
         AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, []));
+        AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, [], movesUser: true));
         AssertRefused("A user's name has", "web@rival", call);
         _cluster.Directory.ImportUser(call.User.Name);
         AssertDone(_cluster.Submit("web@rival", GrainCall.Service, call.Encode(), isOrdered: false));
@@ -86,6 +94,25 @@ public sealed class NameTests
     [InlineData("auth0|ada%40example.org@north")]
     public void A_user_can_have_a_name_in_any_script(string name) =>
         Assert.Equal(name, WhoAmI(Web, new(name, [])).Name);
+
+    [Theory]
+    [InlineData("x%40mail.com", 1)]
+    [InlineData("auth0|123", 1)]
+    [InlineData("Zoë O'Neil", 1)]
+    [InlineData("田", 314)]
+    public void Only_a_move_gives_a_key_a_name_in_the_form_of_a_user_and_an_import_keeps_it(string part, int repeats)
+    {
+        var name = $"{string.Concat(Enumerable.Repeat(part, repeats))}@north";
+        AssertRefused("A name has", "north", SetRoles("first", name));
+
+        _cluster.Call("north", SetRoles("first", name, movesUser: true));
+        _cluster.Call("north", GrainCall.RemoveRoles(IdOf("first")));
+        _cluster.Call("north", SetRoles("second", name));
+
+        var imported = new FederationUnderTest().Directory;
+        imported.Import(_cluster.Directory.FindStored(TestMembers.Key("second").ClientId)!, defaultDomain: null);
+        Assert.True(imported.IsOfKey(name));
+    }
 
     [Fact]
     public void A_read_or_a_failed_call_of_a_server_does_not_take_a_name()
@@ -118,23 +145,32 @@ public sealed class NameTests
     }
 
     [Fact]
-    [Trait("Category", "Long")]
-    public void A_member_at_its_limit_can_replace_keys_but_not_without_end()
+    public void A_member_at_its_limit_can_replace_keys_at_a_rate_that_no_other_domain_can_use_up()
     {
-        for (var key = 0; key < 20; key++)
-            _cluster.Submit("north", nameof(KeyValueStore), KeyValueOperation.Put($"{key}", new byte[60_000]));
-        AssertRefused("has used its share", "north", SetRoles("new", Carol));
+        foreach (var domain in (string[])["north", "rival"])
+        {
+            for (var key = 0; key < 20; key++)
+                _cluster.Submit(
+                    domain,
+                    nameof(KeyValueStore),
+                    KeyValueOperation.Put($"{domain}{key}", new byte[60_000])
+                );
+            AssertRefused("this call would make it larger", domain, SetRoles("new", $"new@{domain}"));
+        }
 
-        var replaced = Enumerable.Range(0, 5000).TakeWhile(Replace).Count();
-
-        Assert.InRange(replaced, 1000, 4999);
-        AssertRefused("has used its share", "north", SetRoles("new", Web));
-
-        bool Replace(int number)
+        _cluster.Wait(TimeSpan.FromMinutes(61));
+        for (var number = 0; number < 8; number++)
         {
             _cluster.Call("north", GrainCall.RemoveRoles(IdOf(number == 0 ? Web : $"x/{number - 1}")));
-            return _cluster.Submit("north", SetRoles($"x/{number}", Web)).Status == ExecutionStatus.Done;
+            _cluster.Call("north", SetRoles($"x/{number}", Web));
         }
+
+        _cluster.Call("north", GrainCall.RemoveRoles(IdOf("x/7")));
+        AssertRefused("at most 16 changes in an hour", "north", SetRoles("new", Web));
+        _cluster.Call("rival", GrainCall.RemoveRoles(IdOf("web@rival")));
+        _cluster.Call("rival", SetRoles("other", "web@rival"));
+        _cluster.Wait(TimeSpan.FromMinutes(61));
+        _cluster.Call("north", SetRoles("new", Web));
     }
 
     [Fact]

@@ -1,6 +1,6 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Services;
 
-/// <summary>The rule for the names of users for whom a server acts. The names of keys are ASCII.</summary>
+/// <summary>The rule for the names of users for whom a server acts. Only a move gives such a name to a key.</summary>
 internal static class UserName
 {
     public const int MaxChars = 320;
@@ -32,6 +32,7 @@ internal static class UserName
         || code is 0xAD or 0x34F or 0x61C or 0x115F or 0x1160 or 0x17B4 or 0x17B5 or 0x3164 or 0xFEFF or 0xFFA0 // invisible
         || code is (>= 0x180B and <= 0x180F) or (>= 0xFE00 and <= 0xFE0F) or (>= 0xE0000 and <= 0xE0FFF) // selectors, tags
         || code is (>= 0x13430 and <= 0x1343F) or (>= 0x1BCA0 and <= 0x1BCA3) or (>= 0x1D173 and <= 0x1D17A) // formats
+        || code is 0x70F or 0x1107F or 0x110BD or 0x13441 or 0x16FE4 or 0x1D159 // fillers and marks of single scripts
         || code is >= 0xFFF0 and <= 0xFFFF // specials, which include what half a surrogate pair decodes to
         || code is 0xFE6B or 0xFF20; // the small and the full-width @
 }
