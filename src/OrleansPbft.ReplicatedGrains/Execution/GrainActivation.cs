@@ -68,6 +68,8 @@ internal sealed class GrainActivation
 
     public bool HasErasedHistory { get; set; }
 
+    public bool HasPublished { get; set; }
+
     /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
     public bool Exists { get; }
 

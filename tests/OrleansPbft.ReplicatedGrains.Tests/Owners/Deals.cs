@@ -13,6 +13,8 @@ public interface IDeal : IReplicatedGrain, IGrainWithStringKey
 
     Task Close(bool erase = false);
 
+    Task ShareAndClose(params string[] parties);
+
     Task Announce(string stream);
 
     Task Follow(string stream);
@@ -55,6 +57,13 @@ public abstract class DealBase(IDurableList<string> notes) : ReplicatedGrain, ID
         if (erase)
             EraseHistory();
         return Task.CompletedTask;
+    }
+
+    public Task ShareAndClose(params string[] parties)
+    {
+        Parties = parties;
+        Publish(new Shared(parties.Length));
+        return Close();
     }
 
     public Task Announce(string stream) => News(stream).OnNextAsync(1);

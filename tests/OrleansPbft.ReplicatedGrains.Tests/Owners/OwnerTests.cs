@@ -231,6 +231,21 @@ public sealed class OwnerTests
     }
 
     [Fact]
+    public async Task A_former_owner_cannot_read_a_grain_that_one_call_makes_and_deletes()
+    {
+        await Deal.Share(Ada);
+        await Deal.Close();
+        await Deal.Close(); // records nothing
+        Assert.Equal(All, await ReadableByAsync(Ada));
+
+        await Deal.ShareAndClose(Eve);
+        Assert.Equal("", await ReadableByAsync(Ada));
+
+        await Deal.Share(Ada);
+        Assert.Equal(Present, await ReadableByAsync(Ada));
+    }
+
+    [Fact]
     public async Task Owning_a_new_grain_adds_no_values_to_the_history_that_a_role_shows()
     {
         await Deal.Share(Ada);

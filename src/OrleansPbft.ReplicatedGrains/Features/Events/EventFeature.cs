@@ -42,6 +42,7 @@ internal sealed class EventFeature : CallFeature
             Class = KnownTypes.NameIfGeneric(type),
         };
         var position = Append(publisher.Transaction, publisher.Path.Name, published);
+        publisher.HasPublished = true;
         publisher.GetComponent<IEventRecorder>()?.OnPublished(published, position);
     }
 

@@ -23,8 +23,10 @@ internal sealed class OwnerFeature : CallFeature
         var stored = store.Find(grain.Class, grain.Path.Key);
         var owners =
             grain.Record.Members is not [] ? new(Read(grain), EarlierOwners(grain, stored))
-            : grain.Class.HasPast && !grain.HasErasedHistory ? stored // they can still read what outlasts the grain
-            : null;
+            : !grain.Class.HasPast || grain.HasErasedHistory ? null
+            // Events of a grain that was never saved have no owners, and do not belong to those of an earlier grain.
+            : !grain.Exists && grain.HasPublished && (grain.IsDeleted || stored is not null) ? new([], [])
+            : stored; // they can still read what outlasts the grain
         if (AreEqual(stored?.Current, owners?.Current) && AreEqual(stored?.Earlier, owners?.Earlier))
             return;
         GrainMeter.Charge(GrainPrices.StepsPerChange);
