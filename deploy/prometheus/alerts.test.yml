@@ -277,9 +277,9 @@ tests:
     interval: 1m
     input_series:
       - { series: 'up{job="orleanspbft"}', values: 1x150 }
-      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="bank"}', values: 0x10 0+2x10 }
-      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="shop"}', values: 70x21 }
-      - { series: 'pbft_state_member_quota_bytes{instance="a"}', values: 100x21 }
+      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="a", pbft_member_name="bank"}', values: 0x10 0+2x10 }
+      - { series: 'pbft_state_member_size_bytes{instance="a", pbft_member="a", pbft_member_name="shop"}', values: 70x21 }
+      - { series: 'pbft_state_member_quota_bytes{instance="a", pbft_member="a"}', values: 100x21 }
     promql_expr_test:
       - eval_time: 10m
         expr: *firing

@@ -213,12 +213,12 @@ groups:
           remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs storage').
 
       - alert: PbftMemberNearQuota
-        expr: max by (job, pbft_cluster, pbft_member) (predict_linear(pbft_state_member_size_bytes[10m], 3600) / ignoring (pbft_member) group_left pbft_state_member_quota_bytes) >= 0.8
+        expr: max by (job, pbft_cluster, pbft_member_name) (predict_linear(pbft_state_member_size_bytes[10m], 3600) / ignoring (pbft_member_name) group_left pbft_state_member_quota_bytes) >= 0.8
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: At its recent rate, member {{ $labels.pbft_member }} of cluster {{ $labels.pbft_cluster }} will have used 80 % of its share of the quota within an hour.
+          summary: At its recent rate, member {{ $labels.pbft_member_name }} of cluster {{ $labels.pbft_cluster }} will have used 80 % of its share of the quota within an hour.
           remedy: That member can revoke the key that grows, and call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB or MaxMemberMiB (see 'pbft docs storage').
 
       - alert: PbftCallIdsOutgrowQuota

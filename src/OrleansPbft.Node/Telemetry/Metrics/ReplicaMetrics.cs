@@ -259,7 +259,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                 select new Measurement<long>(
                     member.Value,
                     ReplicaTags[replica.Replica],
-                    new("pbft.member", member.Key)
+                    new("pbft.member.name", member.Key)
                 ),
             "By",
             "What a member has added to the state, by member."
@@ -324,7 +324,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                             member => new Measurement<long>(
                                 member.Value,
                                 ReplicaTags[replica.Replica],
-                                new("pbft.member", member.Key)
+                                new("pbft.member.name", member.Key)
                             )
                         )
                     ),
