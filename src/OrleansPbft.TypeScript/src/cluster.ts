@@ -43,7 +43,7 @@ export class Cluster {
     const newest = await cluster.follow(asArray(file.epochs ?? [], "The cluster's epochs"));
     check(
       !file.configuration || (await hasSettings(newest, file.configuration)),
-      "The cluster file's keys do not follow from its founding. Get it again, from a source that you trust.",
+      "The cluster file's keys do not follow from its founding. Get the cluster's cluster.json from a source that you trust, and use that.",
     );
     return cluster;
   }

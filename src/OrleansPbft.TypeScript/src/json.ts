@@ -2,11 +2,21 @@ import { isSafeNumber, parse } from 'lossless-json';
 import { check, hasLoneSurrogate, toBase64 } from './bytes.js';
 import { VerificationError } from './errors.js';
 
-/** Parses untrusted JSON. A number that a double cannot hold becomes a string with the same digits (RFC 7493). */
-export function parseJson(text: string, subject: string): unknown {
+/**
+ * Parses untrusted JSON. A number that a double cannot hold becomes a string with the same digits (RFC 7493).
+ * @param allowsDuplicates If true, a repeated member has its last value.
+ */
+export function parseJson(text: string, subject: string, allowsDuplicates = false): unknown {
   try {
-    return parse(text, null, (digits) => (isSafeNumber(digits) ? Number(digits) : digits));
+    return parse(text, null, {
+      parseNumber: (digits) => (isSafeNumber(digits) ? Number(digits) : digits),
+      onDuplicateKey: ({ newValue }) => {
+        check(allowsDuplicates, `${subject} has a member twice, so it can be read in two ways.`);
+        return newValue;
+      },
+    });
   } catch (cause) {
+    if (cause instanceof VerificationError) throw cause;
     throw new VerificationError(`${subject} is not JSON.`, { cause });
   }
 }

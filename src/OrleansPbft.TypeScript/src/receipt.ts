@@ -18,7 +18,7 @@ import type { Cluster } from './cluster.js';
 import { fromDer, isSignedBy, sha256 } from './crypto.js';
 import { type Epoch, keyIdBytes } from './epoch.js';
 import { RetiredKeysError } from './errors.js';
-import { asArray, asCounter, parseJson } from './json.js';
+import { asArray, asCounter, asObject, parseJson } from './json.js';
 import { type SignedCall, grainService, isToken, readSignedCall } from './signed-call.js';
 
 const format = 'c2sp.org/tlog-proof@v1';
@@ -91,7 +91,9 @@ export async function verifyReceipt(
   cluster: Cluster,
   options: VerifyOptions = {},
 ): Promise<VerifiedReceipt> {
-  return verify(parseReceipt(text), cluster, options);
+  const receipt = parseReceipt(text);
+  receipt.certificates.forEach(checkShape);
+  return verify(receipt, cluster, options);
 }
 
 /**
@@ -185,15 +187,28 @@ function parseReceipt(text: string) {
   const reader = new Reader(fromBase64(extra.slice('extra '.length), "The receipt's entry"), "The receipt's entry");
   const leaf = reader.bytes(leafBytes);
   const body = reader.prefixed(4);
-  const certificates = reader.rest.length === 0 ? [] : parseJson(fromUtf8(reader.rest), "The receipt's list of epochs");
   return {
     leaf,
     body,
-    certificates: asArray(certificates, "The receipt's list of epochs"),
+    certificates: reader.rest.length === 0 ? [] : parseCertificates(fromUtf8(reader.rest)),
     index: asCounter(index.slice('index '.length), "The receipt's index"),
     path: lines.slice(3, end).map(parseHash),
     checkpoint: parseCheckpoint(lines.slice(end + 1)),
   };
+}
+
+function parseCertificates(text: string): unknown[] {
+  const subject = "The receipt's list of epochs";
+  const certificates = asArray(parseJson(text, subject), subject);
+  check(certificates.length > 0, `${subject} must be left out if it is empty.`);
+  return certificates;
+}
+
+/** The certificate of a known epoch is not verified again, but a receipt must be well formed for every verifier. */
+function checkShape(certificate: unknown): void {
+  const { changes, state } = asObject(certificate, "An epoch's certificate");
+  asObject(changes, 'The settings');
+  asObject(asObject(state, "An epoch's last state").signatures, "A state's signatures");
 }
 
 /** The ledger's size and Merkle root, as a C2SP signed note. */

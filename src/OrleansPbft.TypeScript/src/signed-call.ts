@@ -3,7 +3,7 @@ import { base64url } from 'jose';
 import { type Bytes, check, concat, fromUtf8, toHex } from './bytes.js';
 import { computeId, importKey, isSignedBy } from './crypto.js';
 import { type GrainException, VerificationError } from './errors.js';
-import { parseObject } from './json.js';
+import { asObject, parseJson, parseObject } from './json.js';
 
 export const grainService = 'Grains';
 
@@ -60,14 +60,15 @@ export const isToken = (operation: Bytes): boolean => operation[0] === 'e'.charC
 
 /** Reads a token to which the replicas have given an outcome. Not even a quorum can name a user who has not signed. */
 export async function readSignedCall(token: Bytes, result: Bytes, time: Date): Promise<SignedCall> {
-  const {
-    key,
-    claims: { jti, read, call },
-  } = await verifyToken(fromUtf8(token)).catch((cause: unknown) => {
+  const { key, payload } = await verifyToken(fromUtf8(token)).catch((cause: unknown) => {
     throw new VerificationError("The receipt's call is not signed by the key that it names.", { cause });
   });
   const members = parseObject(fromUtf8(result), "The call's result");
   const { ranAt } = members;
+  // The replicas refuse arguments with a repeated member, and the receipt of that refusal must verify.
+  const claims = parseJson(payload, 'The signed call', members.outcome !== 'returned');
+  asObject(asObject(claims, 'The signed call').call, 'The signed call');
+  const { jti, read, call } = claims as Claims;
   return {
     ...toOutcome(members),
     signer: toHex(await computeId(key)),
@@ -82,17 +83,16 @@ export async function readSignedCall(token: Bytes, result: Bytes, time: Date): P
   };
 }
 
-async function verifyToken(token: string): Promise<{ key: Bytes; claims: Claims }> {
+async function verifyToken(token: string): Promise<{ key: Bytes; payload: string }> {
   const [header = '', payload = '', signature = ''] = token.split('.');
   const decode = (part: string) => concat(base64url.decode(part));
-  const read = (part: string): unknown => parseObject(fromUtf8(decode(part)), 'The token');
-  const { jwk } = read(header) as { jwk: { x: string; y: string } };
+  const { jwk } = parseObject(fromUtf8(decode(header)), 'The token') as { jwk: { x: string; y: string } };
   const key = concat(decode(jwk.x), decode(jwk.y));
   check(
     await isSignedBy(await importKey(key), decode(signature), concat(`${header}.${payload}`)),
     'Its signature is wrong.',
   );
-  return { key, claims: read(payload) as Claims };
+  return { key, payload: fromUtf8(decode(payload)) };
 }
 
 export function toOutcome({ outcome, value, message, exception }: Record<string, unknown>): Outcome {

@@ -66,9 +66,10 @@ export class Signer {
    * @throws RangeError if the name is malformed.
    */
   async createConsent(name: string): Promise<string> {
-    if (!/^[\w.:-]{1,64}@@?[a-z0-9._-]{1,64}$/.test(name))
+    // A user who moves from a server keeps her name, in any script. The replicas have the exact rule.
+    if (name.length > 320 || !/^([^@\p{Cc}\p{Cs}]+|[\w.:-]{1,64}@)@[a-z0-9._-]{1,64}$/u.test(name))
       throw new RangeError(
-        'Pass the whole name, such as ada@bank. It has ASCII letters, digits and the signs - _ . : and its domain has no capitals.',
+        'Pass the whole name, such as ada@bank. It has at most 320 characters and no control characters, and its domain has no capitals.',
       );
     const signature = await this.#sign(toUtf8(`OrleansPbft/1 statement\0consent\0${name}`));
     return `${name}:${toHex(this.#coordinates)}:${toHex(signature)}`;

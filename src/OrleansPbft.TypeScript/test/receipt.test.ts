@@ -73,6 +73,39 @@ test('a receipt shows who signed what, and neither a failure nor a repetition pa
   assert.equal((await verify(returned('7'), 2)).signedCall, undefined);
 });
 
+test('a signed call with a repeated member verifies unless it has returned', async () => {
+  const keys = await Signer.generateKeyPair();
+  const { x, y } = await crypto.subtle.exportKey('jwk', keys.publicKey);
+  const input = [JSON.stringify({ jwk: { x, y } }), '{"call":{"args":{"cents":5,"cents":500}}}']
+    .map((part) => Buffer.from(part).toString('base64url'))
+    .join('.');
+  const signature = await crypto.subtle.sign({ name: 'ECDSA', hash: 'SHA-256' }, keys.privateKey, Buffer.from(input));
+  const token = `${input}.${Buffer.from(signature).toString('base64url')}`;
+
+  const { signedCall } = await verifyReceipt(fake.receipt(token, '{"outcome":"failed"}'), cluster);
+  assert.equal(signedCall?.outcome, 'failed');
+  await assert.rejects(verifyReceipt(fake.receipt(token, returned('7')), cluster), /has a member twice/);
+});
+
+test('malformed certificates are refused, also for a known epoch', async () => {
+  const rotated = new FakeCluster();
+  rotated.replaceKeys();
+  const known = await Cluster.parse(rotated.file);
+  const bare = rotated.receipt('call', 'result', { certificates: [] });
+  for (const list of ['[]', '[0]', '[null]', '[[]]', '[{}]', '[{"changes":{},"state":{}}]']) {
+    const text = bare.replace(/(?<=^extra ).*/m, (extra) => btoa(atob(extra) + list));
+    await assert.rejects(verifyReceipt(text, known), /must be/, list);
+  }
+});
+
+test('a key can consent to the name that a server has used', async () => {
+  const signer = await Signer.fromKeyPair(await Signer.generateKeyPair());
+  for (const name of ['x%40mail.com@bank', 'auth0|123@bank', 'Zoë@bank'])
+    assert.ok((await signer.createConsent(name)).startsWith(`${name}:`));
+  for (const name of ['a\n@bank', 'a@b@bank', 'a|b@@bank'])
+    await assert.rejects(signer.createConsent(name), RangeError);
+});
+
 test('each entry of a small ledger verifies, and only at its index', async () => {
   for (let size = 1; size <= 8; size++) {
     for (let index = 0; index < size; index++) {
