@@ -8,6 +8,8 @@ internal static class BacklogFindings
     /// <summary>The age from which waiting work needs an operator's attention.</summary>
     public const double WarningSeconds = 60;
 
+    private const double MiB = 1 << 20;
+
     /// <summary>Makes a finding for each kind of work that has waited at least this long, for unindexed grains, and for call ids.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status, double minSeconds = WarningSeconds)
     {
@@ -58,13 +60,15 @@ internal static class BacklogFindings
             select new Finding(
                 "member-quota",
                 null,
-                $"The member {member.Key} has added {member.Value >> 20} of its {limit >> 20} MiB to the state. "
+                FormattableString.Invariant(
+                    $"The member {member.Key} has added {member.Value / MiB:0.##} of its {limit / MiB:0.##} MiB to the state. "
+                )
                     + (
                         member.Value >= limit
                             ? "Most of its writes are refused."
-                            : "Then most of its writes will be refused."
+                            : "At that limit, most of its writes will be refused."
                     ),
-                "That member can revoke the key that grows, and call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB or MaxMemberMiB (see 'pbft docs storage')."
+                "To find the key that grows, look at the callers in the dashboard's ledger. That member can revoke the key, and call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB or MaxMemberMiB (see 'pbft docs storage')."
             )
             : [];
 
@@ -86,7 +90,7 @@ internal static class BacklogFindings
                             ? $"a member's share of {share >> 20} MiB."
                             : $"the state's quota of {storage.QuotaBytes >> 20} MiB."
                     ),
-                "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing call-ids')."
+                "Lower CallIdRetentionSeconds now, because stored ids keep their expiry. That does not help with signed calls, whose ids always stay for 24 hours. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing call-ids')."
             );
         }
 

@@ -24,6 +24,8 @@ public sealed class ClusterInfo
     /// <summary>The HTTP path at which a silo describes its cluster.</summary>
     internal const string Path = "/v1/cluster";
 
+    private const int MaxDocumentBytes = 256 << 20; // each epoch adds its certificate, about 1.5 KB with four members
+
     private readonly string[] _services;
     private string? _json; // cached, because anybody can ask a silo for it
 
@@ -244,7 +246,7 @@ public sealed class ClusterInfo
     /// </exception>
     public static async Task<ClusterInfo> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
-        var json = await SiloHttp.GetPublicAsync(endpoint, Path, cancellationToken);
+        var json = await SiloHttp.GetPublicAsync(endpoint, Path, MaxDocumentBytes, cancellationToken);
         return TryParse(json, out var cluster, out var problem)
             ? cluster
             : throw new PbftConnectionException(
@@ -304,7 +306,7 @@ public sealed class ClusterInfo
         return file.Certificates.Count == certificates.Length && file.Current.Digest == current.Digest
             ? new(file)
             : throw new InvalidDataException(
-                "Its keys do not follow from its founding. Get it again, from a source that you trust."
+                "Its keys do not follow from its founding. Get the cluster's cluster.json from a source that you trust, and use that."
             );
     }
 

@@ -29,10 +29,15 @@ internal static class SiloHttp
 
     /// <summary>Gets a document that is open to everybody. The silo does not get the token.</summary>
     /// <exception cref="PbftConnectionException">The endpoint cannot be reached, or is not a silo.</exception>
-    public static async Task<byte[]> GetPublicAsync(Uri endpoint, string path, CancellationToken cancellationToken)
+    public static async Task<byte[]> GetPublicAsync(
+        Uri endpoint,
+        string path,
+        int maxBytes,
+        CancellationToken cancellationToken
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(endpoint, path));
-        using var response = await SendAsync(request, endpoint, cancellationToken);
+        using var response = await SendAsync(request, endpoint, maxBytes, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
             : throw Failure(
@@ -55,7 +60,7 @@ internal static class SiloHttp
         using var request = CreateRequest(method, endpoint, path);
         if (json is not null)
             request.Content = new ByteArrayContent(json) { Headers = { ContentType = new("application/json") } };
-        using var response = await SendAsync(request, endpoint, cancellationToken);
+        using var response = await SendAsync(request, endpoint, MaxDocumentBytes, cancellationToken);
         return response.IsSuccessStatusCode
             ? await response.Content.ReadAsByteArrayAsync(cancellationToken)
             : throw await RefusalAsync(response, endpoint, path, cancellationToken);
@@ -85,15 +90,16 @@ internal static class SiloHttp
     private static async Task<HttpResponseMessage> SendAsync(
         HttpRequestMessage request,
         Uri endpoint,
+        int maxBytes,
         CancellationToken cancellationToken
     )
     {
         var timeout = request.Method == HttpMethod.Get ? GetTimeout : TimeLimits.CallThroughSilo;
         using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
-        using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
+        using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = maxBytes };
         try
         {
-            // This also reads the content, up to MaxDocumentBytes.
+            // This also reads the content, up to that limit.
             return await http.SendAsync(request, cancellationToken);
         }
         catch (Exception e) when (IsConnectionFailure(e))

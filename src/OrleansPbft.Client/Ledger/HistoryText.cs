@@ -53,8 +53,8 @@ internal static class HistoryText
         long[] numbers = [.. page.Entries.Select(static entry => entry.Number).Order()];
         var shown = numbers is [] ? "no entries" : Invariant($"entries {numbers[0]} to {numbers[^1]}");
         yield return page.Last is { } last
-            ? Invariant($"This proves {shown} of {last}, which is {(page.IsComplete ? "" : "not ")}the whole history.")
-            : $"This proves {shown}. The proof does not say how many there were, so it may not be the whole history.";
+            ? Invariant($"This proves {shown} of {last}, which is {(page.IsComplete ? "" : "not ")}all entries.")
+            : $"This proves {shown}. The proof does not say how many there were, so it may not show all entries.";
     }
 
     /// <summary>Quotes a name, unless it has only harmless characters.</summary>

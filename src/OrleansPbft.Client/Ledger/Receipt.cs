@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Text;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -158,7 +159,9 @@ public sealed class Receipt
     {
         // An epoch that had ended before the entry cannot vouch for it. Such a receipt may still be true, because a
         // relay can withhold the certificate of an epoch that has changed no key. So the entry's own epoch decides.
-        var ended = trusted.Certificates.Skip(Checkpoint.Epochs.Length).TakeWhile(end => end.EndsBefore(Leaf));
+        var ended = trusted
+            .Certificates.Skip(Checkpoint.Epochs.Length)
+            .TakeWhile(end => end.EndsBefore(Leaf.Sequence, Leaf.Time));
         var (epoch, signers) = (Checkpoint with { Epochs = [.. Checkpoint.Epochs, .. ended] }).Verify(trusted);
         if (MerkleLog.ComputeRoot(Leaf.Hash, Index, Checkpoint.Note.Size, Path) != Checkpoint.Note.Root)
             throw new InvalidDataException(
@@ -213,6 +216,11 @@ public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long 
             + (
                 Entry.Call is { IsAbridged: true }
                     ? "This attempt changed nothing. If the call has an id, an earlier attempt may have.\n"
+                    : ""
+            )
+            + (
+                History is null && Entry.Call is { Service: GrainCall.Service, SignedCall: null, IsAbridged: false }
+                    ? "The caller wrote these arguments. The grain may have read them differently, so rely on the result.\n"
                     : ""
             )
             + $"This is entry {Entry.Index} in the ledger of the cluster {Cluster}.\n"

@@ -117,7 +117,7 @@ public sealed class DoctorTests
         {
             SizeBytes = 300L << 20,
             QuotaBytes = 1000L << 20,
-            MemberBytes = new Dictionary<string, long> { ["bank"] = 200L << 20, ["shop"] = 100L << 20 },
+            MemberBytes = new Dictionary<string, long> { ["bank"] = 401L << 19, ["shop"] = 100L << 20 },
             MemberLimitBytes = 250L << 20,
         };
         var replicas = Enumerable
@@ -128,7 +128,7 @@ public sealed class DoctorTests
         AssertWarning(
             DoctorCommand.Describe(Status([.. replicas])),
             "member-quota",
-            "The member bank has added 200 of its 250 MiB"
+            "The member bank has added 200.5 of its 250 MiB"
         );
     }
 

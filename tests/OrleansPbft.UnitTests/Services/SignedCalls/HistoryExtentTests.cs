@@ -22,8 +22,8 @@ public sealed class HistoryExtentTests : IDisposable
         Assert.True(whole.History is { Last: 1, IsComplete: true, Entries: [{ Number: 1 }], Next: null });
         Assert.True(part.History is { Last: 2, IsComplete: false, Entries: [{ Number: 1 }], Next: null });
         Assert.Equal(new() { After = 2 }, part.History.Query);
-        Assert.Contains("entries 1 to 1 of 1, which is the whole", $"{whole}", StringComparison.Ordinal);
-        Assert.Contains("entries 1 to 1 of 2, which is not the whole", $"{part}", StringComparison.Ordinal);
+        Assert.Contains("entries 1 to 1 of 1, which is all entries", $"{whole}", StringComparison.Ordinal);
+        Assert.Contains("entries 1 to 1 of 2, which is not all entries", $"{part}", StringComparison.Ordinal);
         Assert.Contains("""The query was {"after":2,""", $"{part}", StringComparison.Ordinal);
         Assert.Contains("no entries of 2, which is not", $"{Prove(new() { After = 1 })}", StringComparison.Ordinal);
     }
@@ -47,7 +47,7 @@ public sealed class HistoryExtentTests : IDisposable
 
         Assert.True(page is { Last: null, Query: null, IsComplete: false });
         Assert.Contains(
-            "may not be the whole",
+            "may not show all entries",
             HistoryText.DescribeProof(page, default).Single(),
             StringComparison.Ordinal
         );
