@@ -89,7 +89,7 @@ namespace Snippets.ApplicationTutorial
             // Ada has her private key, and the members' public keys. She must not get those from the relay.
             using var key = ECDsa.Create();
             key.ImportFromPem(await File.ReadAllTextAsync("ada.pem"));
-            var members = await ClusterInfo.LoadAsync("cluster/cluster.json");
+            var members = await ClusterInfo.LoadAsync("cluster/client/cluster.json");
             var ada = new SigningClient(key, members, relay).WithReceipt();
 
             // This call returns only after Ada's client has verified a receipt for it.
