@@ -26,6 +26,10 @@ internal static class ImportCommand
             "--allow-defaults",
             "Accept values that lack members, which then get their defaults."
         );
+        var allowsRemovals = command.AddFlag(
+            "--allow-removal",
+            "Accept lines with data that the build removes, such as retired fields or a grain type."
+        );
         var defaultDomain = command.AddOption<string?>(
             "--default-domain",
             "domain",
@@ -48,6 +52,7 @@ internal static class ImportCommand
             {
                 Import = source.FullName,
                 AllowsDefaults = parse.GetValue(allowsDefaults),
+                AllowsRemovals = parse.GetValue(allowsRemovals),
                 DefaultDomain = parse.GetValue(defaultDomain),
             };
             var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;

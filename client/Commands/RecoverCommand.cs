@@ -295,6 +295,8 @@ internal static class RecoverCommand
             new(Setting.RecoveredSequence, $"{sequence.Value}"),
             new(Setting.RecoveredState, start.Digest.ToHex()),
             .. authority.Settings,
+            // The state may be from before the replicas had carried out the approved removals.
+            .. last.Settings.Where(static setting => Setting.IsRemoval(setting.Key)),
             // The "program" settings name the build that all replicas must run. Keep them only if the cluster has just
             // the built-in services. Otherwise leave them out, so that the new cluster adopts the build that a quorum
             // of its silos runs, which may be a repaired build.

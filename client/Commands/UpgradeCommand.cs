@@ -49,6 +49,7 @@ internal static class UpgradeCommand
         );
         var build = SiloProgram.AddArgument(command, "the new build", ArgumentArity.OneOrMore);
         var backup = command.AddOption<FileInfo?>("--backup", "file", "The data. By default a new backup.");
+        var allowsRemovals = command.AddFlag("--allow-removal", "Consent to the removals that the check lists.");
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
@@ -60,26 +61,39 @@ internal static class UpgradeCommand
             var data = BackupFiles.Verify(path, context.Io);
             var current = ClusterFile.LoadOwn(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
             var task = new OfflineTask(new(path, [], [], null), IsRecovery: false);
-            var program = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Program;
+            var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);
+            var (program, removals) = (result.Program, result.Removals ?? []);
             var difference = current.DescribeDifference(program);
             var json = new
             {
                 difference,
                 data.Id.Sequence,
                 program,
+                removals = removals.Select(static removal => new { removal.Name, removal.Description }),
+                work = result.Report,
             };
-            if (difference is null)
+            // The agreed program can have removals that nobody has approved, such as a type that was first called too late.
+            var open = current.Removals.FindMissing(removals.Where(static removal => removal.TouchesData));
+            var consents = parse.GetValue(allowsRemovals);
+            const string Remedy = "If that is intended, repeat the check with --allow-removal.";
+            if (difference is null && (open is [] || !consents))
                 return CommandOutput.Done(
                     [
                         "This build has the agreed program, so it needs no vote. Restart the silos with it, one at a time.",
+                        .. open is [] ? [] : Removal.Refuse(open, Remedy).Split('\n'),
                     ],
                     json
                 );
-            NextProgram.Save(folder, program);
+            if (removals is not [] && !consents)
+                throw new InvalidDataException(Removal.Refuse(removals, Remedy));
+            NextProgram.Save(folder, NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name)));
             return CommandOutput.Done(
                 [
-                    $"This build is another program: {difference}.",
-                    $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and loses no value of a grain.",
+                    difference is null ? "This build has the agreed program." : $"This build is another program: {difference}.",
+                    $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and "
+                        + (removals is [] ? "loses no value of a grain." : "makes these removals:"),
+                    .. removals.Select(static removal => $"  * {removal}"),
+                    .. result.Report,
                     "One member runs 'cluster upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
                     "In a folder of 'cluster start', give that command the new build instead, once the silos have ended.",
                 ],
@@ -94,13 +108,18 @@ internal static class UpgradeCommand
             "propose",
             "Propose the build that you have checked. Before it takes effect, each member must have checked it or started it."
         );
+        var allowsRemovals = command.AddFlag("--allow-removal", "Also propose the removals that your check has listed.");
         var member = new MemberOptions(context, command);
         return member.WithProposal(
             (edit, parse) =>
             {
                 var program = NextProgram.Load(member.FolderOf(parse))
                     ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
-                foreach (var name in edit.Current.Program.Keys)
+                if (program.Keys.Where(Setting.IsRemoval).ToArray() is [_, ..] removals && !parse.GetValue(allowsRemovals))
+                    throw new UsageException(
+                        $"This build removes data: {string.Join(", ", removals.Select(static name => name[Setting.Removal.Length..]))}. To propose that, add --allow-removal."
+                    );
+                foreach (var name in edit.Current.Program.Keys.Concat(edit.Current.Settings.Keys.Where(Setting.IsRemoval)))
                     edit.Settings.Remove(name);
                 edit.Set(program);
             }

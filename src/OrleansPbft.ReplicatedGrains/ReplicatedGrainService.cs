@@ -29,7 +29,7 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource
+) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource, IUpgradePreview
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -53,6 +53,17 @@ internal sealed class ReplicatedGrainService(
 
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
+
+    /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
+    public RemovalConsent Removals
+    {
+        get;
+        set
+        {
+            field = value;
+            Feature<IndexBacklog>().HasRemovals = () => new RemovedTypes(Values, classes).FindApproved(value) is not null;
+        }
+    } = RemovalConsent.None;
 
     /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
     public MemberKeys Members
@@ -94,7 +105,9 @@ internal sealed class ReplicatedGrainService(
             Clock = clock,
         };
 
-    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options);
+    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options, Removals);
+
+    public UpgradePreview Preview(StateTable saved) => StoredStateCheck.Preview(classes, saved, Options, Removals);
 
     public bool IsPoll(ReadOnlySpan<byte> operation) => WorkScheduler.IsPoll(operation);
 
@@ -226,5 +239,5 @@ internal sealed class ReplicatedGrainService(
         );
 
     private GrainSettings GetSettings() =>
-        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
+        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals);
 }

@@ -50,7 +50,7 @@ internal sealed class GrainsModule : IGrainsModule
             .Run(TypesIn(silo), silo.GetService<IServiceProviderIsKeyedService>())
             .Problems.Select(static finding => finding.Problem);
 
-    public void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients)
+    public void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients, RemovalConsent removals)
     {
         if (service is not ReplicatedGrainService grains)
             return;
@@ -59,6 +59,7 @@ internal sealed class GrainsModule : IGrainsModule
         grains.Options = cluster.Options;
         grains.RoleAuthority = cluster.RoleAuthority;
         grains.ListedClients = clients;
+        grains.Removals = removals;
         grains.Members = new([.. keys.Select((_, i) => OutboxWorker.NameOf(cluster, new(i)))], keys)
         {
             Clients = [.. cluster.Configuration?.MemberClients ?? []],

@@ -34,7 +34,7 @@ internal interface IGrainsModule
 
     /// <summary>Tells a new service its cluster, if it is that of the grains.</summary>
     /// <param name="clients">The clients that may use the cluster; null if all may.</param>
-    void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients);
+    void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients, RemovalConsent removals);
 
     /// <summary>Identifies the code of the grains; null if they are not among the services.</summary>
     ProgramIdentity? Identify(IServiceProvider silo, IReplicatedService[] services);

@@ -13,6 +13,9 @@ internal interface IGrainImport
 
     HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
 
+    /// <summary>True to leave out the lines of grain types that the classes lack.</summary>
+    bool SkipsRemovedTypes { set; }
+
     void Write(Row entry);
 
     void EndWriting();
@@ -21,6 +24,9 @@ internal interface IGrainImport
 
     /// <summary>Returns a sentence for each member that the checked lines lack.</summary>
     string[] DescribeMissing();
+
+    /// <summary>Lists what the classes remove of the checked lines.</summary>
+    Removal[] FindRemovals();
 
     void EndChecking();
 }

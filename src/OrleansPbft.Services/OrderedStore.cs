@@ -228,6 +228,9 @@ internal sealed class OrderedStore
     /// The search is not charged to the operation, or one client's deletions could exhaust the work budget of other
     /// clients. Uncharged work must be rare, so the whole gap between two hidden prefixes is cached after one search.
     /// </remarks>
+    /// <summary>True if a key cannot be written yet, because of <see cref="DeletePrefix"/>.</summary>
+    public bool IsHidden(ReadOnlySpan<byte> key) => HiddenPrefixOf(key) is not null;
+
     private KeyRange? HiddenPrefixOf(ReadOnlySpan<byte> key)
     {
         if (!_mayHaveHidden || _withoutHidden.Contains(key))

@@ -55,6 +55,9 @@ internal sealed record RowKind(
     /// <summary>True for rows that all members write and that are deleted together. They count for no member.</summary>
     public bool IsCommon { get; init; }
 
+    /// <summary>True if a grain type's name follows the prefix, up to a slash or the end. Such rows go with their type.</summary>
+    public bool IsByType { get; init; }
+
     public bool Includes(string key) =>
         Prefix.EndsWith('/') ? key.StartsWith(Prefix, StringComparison.Ordinal) : key == Prefix;
 }

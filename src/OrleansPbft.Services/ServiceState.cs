@@ -76,6 +76,9 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
                 return Encoding.UTF8.GetString(entry.Key.Span)[prefix.Length..];
             });
 
+    /// <inheritdoc cref="OrderedStore.IsHidden"/>
+    public bool IsHidden(string key) => store.IsHidden(BytesOf(key)) || store.IsHidden([FurtherPart, .. BytesOf(key)]);
+
     /// <inheritdoc cref="OrderedStore.DeletePrefix"/>
     public void DeletePrefix(string prefix)
     {

@@ -129,14 +129,14 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         if (!ConfigurationRules.Staying(current, next).Contains(Member))
             return null;
         using var identity = Folder.LoadIdentityOf(next);
-        if (FindObstacle(next, identity) is not { } obstacle)
+        if (FindObstacle(current, next, identity) is not { } obstacle)
             return Respond.Of(current, Member, proposal, ProposalResponse.Ready, identity!);
         if (IsNewMessage(ConfigurationProposal.ProposerOf(proposal.Id), proposal.Id + obstacle))
             host.Log.NotReady(proposal.Id, obstacle);
         return null;
     }
 
-    private string? FindObstacle(ClusterConfiguration next, KeyPair? identity)
+    private string? FindObstacle(ClusterConfiguration current, ClusterConfiguration next, KeyPair? identity)
     {
         if (identity is null)
             return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {Folder.Path}. A new one belongs into {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
@@ -146,6 +146,11 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         )
             return $"The proposed program is not installed here: {difference}. Install it, and run 'pbft cluster upgrade check'. "
                 + $"That writes {ConfigFolder.NextProgram}, which must be in {Folder.Path}.";
+        if (
+            next.DescribeDifference(current.Program) is not null
+            && NextProgram.FindOmitted(Folder.LoadNextProgram() ?? host.Program, next) is { } removal
+        )
+            return $"This member's check has found the removal {removal}, which the proposal does not name. Run 'pbft cluster upgrade check' again. If that still lists it, the upgrade must be proposed again.";
         if (!_buildProblems.TryGetValue(next.Digest, out var problem))
             problem = _buildProblems[next.Digest] = epochs.TryBuild(next, identity);
         return problem;

@@ -93,6 +93,13 @@ internal sealed class GrainClass
                 .Order(StringComparer.Ordinal),
         ];
 
+    public string[] RetiredEvents =>
+        field ??= [
+            .. Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
+                .Select(static retired => retired.Name)
+                .Distinct(),
+        ];
+
     /// <summary>
     /// The name of the grain type in calls, which is also the prefix of the keys under which its grains are stored.
     /// </summary>
@@ -228,8 +235,7 @@ internal sealed class GrainClass
     public bool AllowsSubscriber(GrainClass subscriber) =>
         _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 
-    public bool RetiresEvent(string name) =>
-        Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == name);
+    public bool RetiresEvent(string name) => RetiredEvents.Contains(name);
 
     /// <param name="key">The grain's key; null for all grains.</param>
     /// <param name="reader">See <see cref="GrainTransaction.DescribeReader"/>.</param>

@@ -46,6 +46,7 @@ internal enum SchemaKind
     Result,
     Tuple,
     Retired,
+    RetiredEvent,
     Class,
     Enum,
     Flags,

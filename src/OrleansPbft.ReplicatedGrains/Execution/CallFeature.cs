@@ -17,6 +17,10 @@ internal abstract class CallFeature
     /// </remarks>
     public virtual void Reconcile(RunningCall call) { }
 
+    /// <summary>Deletes one item of a removed grain type that other rows refer to. Returns false if none is left.</summary>
+    /// <remarks>The rows that are <see cref="RowKind.IsByType"/> are deleted afterwards.</remarks>
+    public virtual bool TryDeleteOneOf(RunningCall call, string type) => false;
+
     /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
     public virtual void OnLoaded(GrainActivation grain) { }
 
@@ -53,6 +57,9 @@ internal abstract class CallFeature
 
     /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>
     public virtual void FindLosses(StoredStateCheck check) { }
+
+    /// <summary>Lists the feature's data that new classes remove on purpose, after all values were read.</summary>
+    public virtual IEnumerable<Removal> FindRemovals(StoredStateCheck check) => [];
 
     /// <summary>Takes a row in the first pass of an import. Returns false to leave it to its <see cref="RowKind"/>.</summary>
     public virtual bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) => false;

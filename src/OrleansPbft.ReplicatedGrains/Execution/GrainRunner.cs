@@ -235,6 +235,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var work = scheduler.Take(due);
         var taken = State.Save();
         var effects = ordered.Effects = Ran | work.Effects;
+        if (new RemovedTypes(State, classes).IsGone(work.Grain) && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain)))
+            return Complete(call, Done(True), (work.Path, work.Name));
         try
         {
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
@@ -277,6 +279,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var cost = State.Cost;
         foreach (var feature in Features)
             feature.Reconcile(call);
+        new RemovedTypes(State, classes).DeleteSome(call);
         call.WaiveCostSince(cost);
         _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
         _hasReconciled |= !_isReconciled;

@@ -9,13 +9,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
 /// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
 /// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>
+/// <param name="Removals">The removals that the members have approved.</param>
 internal sealed record GrainSettings(
     string Cluster,
     RoleAuthorityList RoleAuthority,
     IClientList? ListedClients,
     MemberKeys Members,
     bool MayHaveHidden,
-    int Restores
+    int Restores,
+    RemovalConsent Removals
 );
 
 /// <summary>One call of a <see cref="GrainRunner"/>, from its beginning to its outcome.</summary>

@@ -7,7 +7,7 @@ internal static class GrainFeatures
 {
     public static RowKind[] Rows { get; } =
     [
-        new(CollectionHeader.Entries, OnImport.Copy),
+        new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
         .. ClientDirectory.Rows,
         .. Reminders.Rows,
         .. ForCalls().SelectMany(static feature => feature.Rows),

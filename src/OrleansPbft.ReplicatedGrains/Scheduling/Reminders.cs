@@ -35,7 +35,7 @@ internal sealed class Reminders(ServiceState state)
     public static RowKind[] Rows =>
         [
             new(ByTime, OnImport.Convert, Recovery: OnRecovery.Report),
-            new(ByName, OnImport.Rebuild),
+            new(ByName, OnImport.Rebuild) { IsByType = true },
             new(ByAge, OnImport.Rebuild),
             new(PollKey, OnImport.Rebuild),
             new(FairQueue.Prefix, OnImport.Rebuild),
@@ -151,6 +151,16 @@ internal sealed class Reminders(ServiceState state)
                     "a reminder is stored under its due time"
                 )
             );
+    }
+
+    /// <summary>Cancels a reminder of any grain of a type. Returns false if there is none.</summary>
+    public bool TryCancelOneOf(string type)
+    {
+        if (state.Keys($"{ByName}{type}/").FirstOrDefault() is not { } key)
+            return false;
+        var grain = GrainPath.OfPrefix($"{type}/{key}");
+        Cancel(grain, $"{type}/{key}"[grain.Prefix.Length..]);
+        return true;
     }
 
     public bool Has(GrainPath grain, string name) => state.Contains(IdOf(grain, name));

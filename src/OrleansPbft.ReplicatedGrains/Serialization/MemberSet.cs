@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text;
 using OrleansPbft.Services;
 
@@ -80,6 +81,8 @@ internal abstract class MemberSet
             return DiscriminatorIndex;
         if (_indexes.TryGetValue(name, out var index) && (!decoder.Reader.RequiresNames || Members[index].Name == name))
             return index;
+        if (decoder.Reader.Retired is { } counts && Retired.Contains(name))
+            counts.Add(this, name, decoder.Pack.CreatePeekReader().ReadRaw().ToArray());
         // The type of a projection has only the members that its table needs.
         return (Retired.Contains(name) && !decoder.Reader.IsLiteral) || decoder.Use == ValueUse.Feed ? -1
             : decoder.Reader.SkipsUnknownMembers && name != Discriminator ? UnknownIndex

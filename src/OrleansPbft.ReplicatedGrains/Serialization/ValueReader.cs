@@ -56,6 +56,9 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// <summary>If not null, counts the members that the values lack.</summary>
     public MissingMembers? Missing { get; init; }
 
+    /// <summary>If not null, counts the values of retired members.</summary>
+    public RetiredValues? Retired { get; init; }
+
     /// <summary>Reads a value in the stored form.</summary>
     /// <exception cref="OperationRejectedException">The bytes are not a value of that type.</exception>
     public object? ReadStored(Codec codec, ReadOnlyMemory<byte> bytes, ValueUse use, in ValueName what) =>

@@ -34,6 +34,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private readonly TestReplica _first;
     private readonly List<Func<TestOperation, TestOutcome>> _replicas;
     private long _sequence;
+    private string[] _removals = []; // of the last import
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Creates a tester for grains that inject services.</summary>
@@ -212,18 +213,29 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// The state includes the reminders, the events, and the clients' names and roles.
     /// </summary>
     /// <param name="lines">The text of an <see cref="Export"/>, or of <c>pbft backup export</c>.</param>
-    /// <exception cref="InvalidDataException">A line is malformed, or these classes would lose or misread a value. Nothing has changed.</exception>
-    /// <exception cref="ArgumentNullException"><paramref name="lines"/> is null.</exception>
-    public void Import(string lines)
+    /// <param name="allowedRemovals">
+    /// The names of the removals to which you consent, such as <c>field:Account.0</c> or <c>type:Applicant</c>, or
+    /// <c>*</c> for all. A refusal lists the names.
+    /// </param>
+    /// <exception cref="InvalidDataException">
+    /// A line is malformed, these classes would lose or misread a value, or a removal is not allowed. Nothing has changed.
+    /// </exception>
+    /// <exception cref="ArgumentNullException">An argument is null.</exception>
+    public void Import(string lines, params string[] allowedRemovals)
     {
         ArgumentNullException.ThrowIfNull(lines);
+        ArgumentNullException.ThrowIfNull(allowedRemovals);
         lock (_gate)
         {
             var imported = _first.Parse(lines);
-            if (StoredStateCheck.FindLosses(_classes, imported) is [_, ..] losses)
+            var preview = StoredStateCheck.Preview(_classes, imported, options: null, RemovalConsent.None);
+            if (preview.Losses is not [])
                 throw new InvalidDataException(
-                    $"An upgrade to these classes would be refused.\n{string.Join('\n', losses)}"
+                    $"An upgrade to these classes would be refused.\n{string.Join('\n', preview.Losses)}"
                 );
+            if (new RemovalConsent(allowedRemovals).FindMissing(preview.Removals) is [_, ..] missing)
+                throw new InvalidDataException(Removal.Refuse(missing, $"Pass their names to {nameof(Import)}."));
+            _removals = [.. preview.Removals.Select(static removal => removal.Name)];
             _sequence = Math.Max(_sequence, TestReplica.LastPublishedIn(imported));
             Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
         }
@@ -373,7 +385,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 isOrdered ? ++_sequence : 0,
                 import,
                 [.. Members],
-                IsStateFull: IsStateFull
+                IsStateFull: IsStateFull,
+                AllowedRemovals: _removals
             );
             var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
             var first = outcomes[0];

@@ -21,7 +21,8 @@ internal sealed record TestOperation(
     string? Import = null,
     string[]? Members = null,
     byte[]? Agreed = null,
-    bool IsStateFull = false
+    bool IsStateFull = false,
+    string[]? AllowedRemovals = null
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
@@ -152,7 +153,11 @@ internal sealed class TestReplica : IGrainServiceObserver
             (Failure, LastCall) = (null, null);
         _service.Members = new([.. operation.Members ?? []], []);
         if (operation.Import is { } lines)
+        {
+            _service.Removals = new(operation.AllowedRemovals ?? []);
             _service.Restore(Parse(lines));
+        }
+
         var context = new OperationContext(
             new(operation.Client),
             new(operation.Microseconds),

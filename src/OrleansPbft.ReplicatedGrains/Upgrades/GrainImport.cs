@@ -19,6 +19,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 {
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
+    private readonly RetiredValues _retired = new();
+    private readonly SortedDictionary<string, long> _skipped = new(StringComparer.Ordinal); // lines, by removed type
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
 
@@ -48,7 +50,24 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>The members that the checked lines lack.</summary>
     public MissingMembers Missing { get; } = new();
 
+    public bool SkipsRemovedTypes { private get; set; }
+
     public string[] DescribeMissing() => Missing.Describe();
+
+    public Removal[] FindRemovals()
+    {
+        using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
+        return
+        [
+            .. new StoredStateCheck(transaction, options) { Retired = _retired }
+                .FindRemovals(_features)
+                .Where(static removal => removal.TouchesData),
+            .. _skipped.Select(static type => new Removal(
+                RemovedTypes.NameOf(type.Key),
+                $"leaves out {Removal.DescribeCount(type.Value, "line")}."
+            )),
+        ];
+    }
 
     /// <summary>The first pass: writes the key and value of one line to the store.</summary>
     /// <exception cref="InvalidDataException">The line cannot be imported.</exception>
@@ -63,6 +82,12 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
         var key = KeyOf(entry);
         var kind = GrainFeatures.KindOf(key);
+        if (FindSkippedType(key, entry.Value) is { } removed)
+        {
+            _skipped[removed] = _skipped.GetValueOrDefault(removed) + 1;
+            return;
+        }
+
         if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && State.Contains(key))
             throw new InvalidDataException($"An earlier line has the same key, {key}.");
         if (!key.StartsWith('~') || kind?.Import == OnImport.Copy)
@@ -89,7 +114,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options);
-        Array.ForEach(_features, feature => feature.BeginCheck(check));
+        check.Begin(_features, RemovalConsent.None);
         if (check.Losses.Values.FirstOrDefault() is { } conflicts)
             throw new InvalidDataException($"These classes would misread the data. {conflicts}");
         _checkEnum = check.CheckEnum;
@@ -103,11 +128,14 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (entry.KeySpan is [OrderedStore.HiddenMark, ..])
             return;
         var key = Missing.Key = KeyOf(entry);
+        if (FindSkippedType(key, entry.Value) is not null || State.IsHidden(key))
+            return;
         using var transaction = new GrainTransaction(classes, State, operation: null, caller: null, budget: null);
         var check = new StoredStateCheck(transaction, options, remedy: "", Missing)
         {
             CheckEnum = _checkEnum,
             Rewritten = [],
+            Retired = _retired,
         };
         var problem =
             key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
@@ -152,6 +180,18 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         Utf8.IsValid(entry.KeySpan)
             ? Encoding.UTF8.GetString(entry.KeySpan)
             : throw new InvalidDataException("Its key is not UTF-8.");
+
+    private string? FindSkippedType(string key, ReadOnlyMemory<byte> value)
+    {
+        if (!SkipsRemovedTypes)
+            return null;
+        var kind = GrainFeatures.KindOf(key);
+        var type =
+            kind?.Prefix == Reminders.ByTime && IsOfType(value, "reminder")
+                ? Read<ScheduledWork>(value).Grain
+                : RemovedTypes.TypeOf(key, kind);
+        return type is not null && new RemovedTypes(State, classes).IsGone(type) ? type : null;
+    }
 
     /// <summary>Replaces a collection entry, or one member of a grain's record.</summary>
     private void Rewrite(string key, string member, byte[] value)

@@ -37,7 +37,15 @@ internal sealed class StoredStateCheck(
     /// <inheritdoc cref="ValueReader.CheckEnum"/>
     public Action<Type, string>? CheckEnum { get; set; }
 
-    public ValueReader Reader => new(transaction, IsExact: true) { Missing = missing, CheckEnum = CheckEnum };
+    public ValueReader Reader => new(transaction, IsExact: true) { Missing = missing, CheckEnum = CheckEnum, Retired = Retired };
+
+    public RetiredValues Retired { get; init; } = new();
+
+    /// <summary>The removed grain types whose data is deleted, and therefore not read.</summary>
+    public HashSet<string> GoneTypes { get; init; } = [];
+
+    /// <summary>See <see cref="UpgradePreview.Work"/>.</summary>
+    public List<string> Work => field ??= [];
 
     public ServiceState State => transaction.State;
 
@@ -47,31 +55,96 @@ internal sealed class StoredStateCheck(
     public SortedDictionary<string, string> Losses => field ??= new(StringComparer.Ordinal);
 
     /// <summary>Compares these classes with the stored schemas, and reads everything that is stored. Nothing changes.</summary>
-    /// <returns>One message for each grain type that would lose data, with its conflicts or else its first loss.</returns>
+    /// <param name="consent">The removals that are approved; null for none.</param>
+    /// <returns>
+    /// One message for each grain type that would lose data, with its conflicts or else its first loss. And one for each
+    /// removal without which a class cannot be called.
+    /// </returns>
     public static IReadOnlyList<string> FindLosses(
         GrainClasses classes,
         StateTable saved,
-        ProtocolOptions? options = null
+        ProtocolOptions? options = null,
+        RemovalConsent? consent = null
+    )
+    {
+        consent ??= RemovalConsent.None;
+        var found = Run(classes, saved, options, consent, assumed: consent);
+        return
+        [
+            .. found.Losses,
+            .. consent
+                .FindMissing(found.Removals)
+                .Where(static removal => removal.TouchesData && Removal.BlocksCalls(removal.Name))
+                .Select(static removal => $"The removal {removal} It is not approved. {Removal.Manual}"),
+        ];
+    }
+
+    /// <inheritdoc cref="IUpgradePreview.Preview"/>
+    /// <param name="consent">The removals that are approved already.</param>
+    public static UpgradePreview Preview(
+        GrainClasses classes,
+        StateTable saved,
+        ProtocolOptions? options,
+        RemovalConsent consent
+    ) => Run(classes, saved, options, consent, assumed: RemovalConsent.All);
+
+    /// <summary>Lists all removals, sorted by name. Call this after all values were read.</summary>
+    public Removal[] FindRemovals(CallFeature[] features)
+    {
+        var removed = new RemovedTypes(State, Classes);
+        return
+        [
+            .. features
+                .SelectMany(feature => feature.FindRemovals(this))
+                .Concat(removed.All.Select(removed.Describe))
+                .OrderBy(static removal => removal.Name, StringComparer.Ordinal),
+        ];
+    }
+
+    /// <summary>Compares the classes with what the state says of its data, before any value is read.</summary>
+    public void Begin(CallFeature[] features, RemovalConsent consent)
+    {
+        Array.ForEach(features, feature => feature.BeginCheck(this));
+        foreach (var grain in Classes.All.Where(grain => new RemovedTypes(State, Classes).IsBeingDeleted(grain, consent)))
+            Losses[grain.Name] =
+                $"The removal {RemovedTypes.NameOf(grain.Name)} is approved, and its rows are not all deleted yet. Try again when they are, or give the new grain type another name.";
+    }
+
+    private static UpgradePreview Run(
+        GrainClasses classes,
+        StateTable saved,
+        ProtocolOptions? options,
+        RemovalConsent consent,
+        RemovalConsent assumed
     )
     {
         var savepoint = saved.Save();
-        var losses = GrainStack.Run(() => Scan(classes, saved, options));
+        var found = GrainStack.Run(() => Scan(classes, saved, options, consent, assumed));
         saved.RollbackTo(savepoint);
-        return losses;
+        return found;
     }
 
-    private static IReadOnlyList<string> Scan(GrainClasses classes, StateTable saved, ProtocolOptions? options)
+    private static UpgradePreview Scan(
+        GrainClasses classes,
+        StateTable saved,
+        ProtocolOptions? options,
+        RemovalConsent consent,
+        RemovalConsent assumed
+    )
     {
         var store = new OrderedStore();
         var values = new ServiceState(store, GrainMeter.ChargeLoaded);
         if (!store.Restore(saved))
-            return ["The saved state is not one of replicated grains."];
+            return new(["The saved state is not one of replicated grains."], [], []);
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
         var features = GrainFeatures.ForCalls();
-        var check = new StoredStateCheck(scan, options);
+        var check = new StoredStateCheck(scan, options)
+        {
+            GoneTypes = [.. new RemovedTypes(values, classes).All.Where(type => assumed.Allows(RemovedTypes.NameOf(type)))],
+        };
         var losses = check.Losses;
-        Array.ForEach(features, feature => feature.BeginCheck(check));
+        check.Begin(features, consent);
         // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
         // outside of ASCII come after those.
         var records = values
@@ -97,7 +170,7 @@ internal sealed class StoredStateCheck(
         foreach (var feature in features)
             feature.FindLosses(check);
 
-        return [.. losses.Values];
+        return new([.. losses.Values], check.FindRemovals(features), [.. check.Work]);
     }
 
     /// <summary>
@@ -147,6 +220,9 @@ internal sealed class StoredStateCheck(
     /// <summary>Like the other overload, with code that may also return a loss.</summary>
     public string? FindLoss(GrainPath path, Func<GrainClass, string?> find)
     {
+        Retired.Grain = path;
+        if (GoneTypes.Contains(path.Name))
+            return null;
         if (transaction.Classes.Find(path.Name) is not { } grain || grain.Name != path.Name)
             return $"there is no grain {path.Name} any more. If its interface was renamed, give that [Alias(\"{path.Name}\")].";
         try
@@ -182,7 +258,14 @@ internal sealed class StoredStateCheck(
                 Array.Find(grain.Facets, candidate => candidate.Member == member)
             );
             if (grain.RetiredStates.Contains(name))
+            {
+                if (member.EndsWith('/'))
+                    Retired.Add(RetiredValues.States, name, CollectionHeader.Parse(bytes).Count);
+                else
+                    Retired.Add(RetiredValues.States, name, bytes);
                 continue;
+            }
+
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)

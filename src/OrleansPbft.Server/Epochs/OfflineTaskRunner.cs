@@ -38,8 +38,8 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             var settings = program.Identify().ToSettings();
             // The journals have the outcomes of all calls, so this need not be the build that the cluster ran.
             var state = recovery.Run(configuration => services.Create(ClusterOf(file.UpTo(configuration.Epoch))));
-            if (!task.IsRecovery)
-                return new(settings, [], [.. program.FindLosses(state), .. FindRefusals(file, state)]);
+            if (!task.IsRecovery && program.Preview(state) is var (losses, removals, work))
+                return new(settings, work, [.. losses, .. FindRefusals(file, state)]) { Removals = removals };
             BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
             return new(settings, [.. recovery.Report], [])
             {
@@ -72,17 +72,21 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             services.Create(ClusterOf(draft))
         );
         var progress = Path.Combine(directory, OfflineTask.ProgressFile);
-        var (state, report) = new StateImport(empty, provider, share =>
+        var import = new StateImport(empty, provider, share =>
         {
             using var line = new StreamWriter(
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }) { DefaultDomain = task.DefaultDomain }.Run(task.Import!, task.AllowsDefaults);
+        }) { DefaultDomain = task.DefaultDomain, AllowsRemovals = task.AllowsRemovals };
+        var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(
                 ConfigurationChanges.Of([
                     .. draft.Founding.Settings,
+                    .. import.Removals.Select(static removal =>
+                        KeyValuePair.Create(Setting.Removal + removal.Name, $"for the {Setting.Imported}")
+                    ),
                     new(Setting.RecoveredFrom, Setting.Imported),
                     new(Setting.RecoveredSequence, $"{state.Sequence.Value}"),
                     new(Setting.RecoveredState, state.Digest.ToHex()),

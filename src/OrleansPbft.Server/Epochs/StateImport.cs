@@ -26,10 +26,16 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
     public string? DefaultDomain { get; set; }
 
+    /// <summary>True to accept lines with data that the classes remove.</summary>
+    public bool AllowsRemovals { get; set; }
+
+    /// <summary>After <see cref="Run"/>, what the classes remove. The founding document must approve it.</summary>
+    public Removal[] Removals { get; private set; } = [];
+
     /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
     /// <exception cref="InvalidDataException">
-    /// A line cannot be imported, members are missing, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
+    /// A line cannot be imported, members are missing, a removal is not allowed, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
     /// </exception>
     public (StateSnapshot State, string[] Report) Run(string path, bool allowsDefaults = false) =>
         GrainStack.Run(() => Import(path, allowsDefaults));
@@ -51,6 +57,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 _grains = IGrainsModule.Deployed!.CreateImport(services, empty, store, DefaultDomain);
         }
 
+        _grains?.SkipsRemovedTypes = AllowsRemovals;
         using var culture = CommonCulture.Enter();
         var lines = 0L;
         var skipped = 0L;
@@ -78,6 +85,9 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
             throw new InvalidDataException(
                 $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
             );
+        Removals = _grains?.FindRemovals() ?? [];
+        if (Removals is not [] && !AllowsRemovals)
+            throw new InvalidDataException(Removal.Refuse(Removals, "If that is intended, pass --allow-removal."));
         _grains?.EndChecking();
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
@@ -101,6 +111,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                     )
                     .Order(StringComparer.Ordinal),
                 .. missing.Select(static member => $"{member} It gets its default."),
+                .. Removals.Select(static removal => $"The removal {removal}"),
                 .. skipped == 0
                     ? Array.Empty<string>()
                     :

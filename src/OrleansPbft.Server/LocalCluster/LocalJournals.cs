@@ -2,6 +2,7 @@ using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 using OrleansPbft.Storage;
 
 namespace OrleansPbft.Server;
@@ -138,7 +139,7 @@ internal sealed class LocalJournals(
                 if (stored is not null && !state.Restore(stored))
                     return [ApplicationProgram.CannotRestore];
                 var last = batches.ApplyTo(state);
-                return last.Sequence >= batches.Stable ? program.FindLosses(last) : null;
+                return last.Sequence >= batches.Stable ? ReasonsToRefuse(program.Preview(last)) : null;
             }
             catch (DamagedStateException)
             {
@@ -146,6 +147,18 @@ internal sealed class LocalJournals(
             }
         }
     }
+
+    /// <remarks>No call runs between this check and the start, so a grain type without data needs no consent.</remarks>
+    private string[] ReasonsToRefuse(UpgradePreview preview) =>
+        [
+            .. preview.Losses,
+            .. RemovalConsent
+                .Parse(options.Value.AllowRemovals)
+                .FindMissing(preview.Removals.Where(static removal => removal.TouchesData))
+                .Select(static removal =>
+                    $"{removal} To allow that, add {removal.Name} to Pbft:AllowRemovals. {Removal.Manual}"
+                ),
+        ];
 
     /// <summary>
     /// Passes a replica's stored checkpoint to a function, or null if there is no verified checkpoint.

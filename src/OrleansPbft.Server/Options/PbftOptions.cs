@@ -79,6 +79,13 @@ public sealed class PbftOptions
     public string JournalDirectory { get; set; } = "";
 
     /// <summary>
+    /// The stored data that a new build of a local cluster may remove, such as retired fields. Without its name here, such
+    /// a build does not start, and lists the names. A cluster with members ignores this, because its members vote.
+    /// </summary>
+    /// <value>Names with commas, such as <c>field:Account.0,type:Applicant</c>, or <c>*</c> for all. Empty by default.</value>
+    public string AllowRemovals { get; set; } = "";
+
+    /// <summary>
     /// About how many MiB of stored state a replica caches in memory for each service. All replicated grains together
     /// are one service. Replicas may use different values.
     /// </summary>

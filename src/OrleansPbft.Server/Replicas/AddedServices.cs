@@ -54,7 +54,9 @@ internal sealed class AddedServices(IServiceProvider services, IEnumerable<Servi
     public IReplicatedService[] CreateApplication(EpochContext cluster, IClientList? clients = null)
     {
         var own = CreateNamed(cluster.Configuration?.Service ?? cluster.Service);
-        Array.ForEach(own, service => IGrainsModule.Deployed?.Configure(service, cluster, clients));
+        var removals = cluster.Configuration?.Removals
+            ?? RemovalConsent.Parse(services.GetRequiredService<IOptions<PbftOptions>>().Value.AllowRemovals);
+        Array.ForEach(own, service => IGrainsModule.Deployed?.Configure(service, cluster, clients, removals));
         return own;
     }
 

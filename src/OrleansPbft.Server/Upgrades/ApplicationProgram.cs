@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -24,5 +25,20 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedS
         }
 
         return losses;
+    }
+
+    /// <summary>Like <see cref="FindLosses"/>, for an upgrade whose removals are not approved yet.</summary>
+    public UpgradePreview Preview(StateSnapshot state)
+    {
+        var found = new UpgradePreview([], [], []);
+        foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1)))
+        {
+            var (losses, removals, work) =
+                (service as IUpgradePreview)?.Preview(table)
+                ?? new([.. (service as IEndorsedService)?.FindLosses(table) ?? []], [], []);
+            found = new([.. found.Losses, .. losses], [.. found.Removals, .. removals], [.. found.Work, .. work]);
+        }
+
+        return found;
     }
 }

@@ -51,6 +51,8 @@ internal sealed class ClusterConfiguration
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
         Program = Named(Setting.Program);
+        Removals = new(Named(Setting.Removal).Keys.Select(static name => name[Setting.Removal.Length..]));
+        Require(!Removals.Allows("*"), "The members approve each removal by its name.");
         if (Settings.ContainsKey(Setting.RecoveredFrom))
         {
             Text(Setting.RecoveredFrom);
@@ -140,6 +142,9 @@ internal sealed class ClusterConfiguration
     /// </summary>
     public ImmutableSortedDictionary<string, string> Program { get; }
 
+    /// <summary>The removals that the members have approved with the last upgrade.</summary>
+    public RemovalConsent Removals { get; }
+
     /// <summary>
     /// The checkpoint at which the cluster began, if it was founded from existing data, such as a backup file. The
     /// default value if the cluster began with an empty state.
@@ -222,7 +227,12 @@ internal sealed class ClusterConfiguration
 
     /// <summary>Says how a program differs from the agreed one ("Bank.Grains has changed"); null if equal.</summary>
     public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>
-        Program.IsEmpty ? null : ProgramDifference.Describe(Program, program);
+        Program.IsEmpty
+            ? null
+            : ProgramDifference.Describe(
+                Program,
+                program.Where(static setting => !Setting.IsRemoval(setting.Key)).ToDictionary()
+            );
 
     private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 

@@ -54,13 +54,16 @@ internal static class Setting
     /// </summary>
     public const string Imported = "import";
 
-    // These are prefixes. The name of an option, a client, a domain or a part of the program follows.
+    // These are prefixes. The name of an option, a client, a domain, a part of the program or a removal follows.
     public const string Option = "option:";
     public const string Client = "client:";
     public const string Domain = "domain:";
     public const string Program = "program:";
+    public const string Removal = "removal:";
 
     public const string FormatVersion = Option + nameof(ProtocolOptions.FormatVersion);
+
+    public static bool IsRemoval(string name) => name.StartsWith(Removal, StringComparison.Ordinal);
 
     public static string AddressOf(string member) => $"member:{member}:address";
 

@@ -5,6 +5,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Services;
 
 /// <summary>The file that names the program that a silo's operator has checked and installed for an upgrade.</summary>
+/// <remarks>It also names the removals to which the operator has consented.</remarks>
 internal static class NextProgram
 {
     /// <summary>Reads the settings that name the build; null if there is no such file.</summary>
@@ -25,6 +26,28 @@ internal static class NextProgram
             throw new InvalidDataException($"{path} is damaged. Run 'pbft cluster upgrade check' again.", wrong);
         }
     }
+
+    /// <summary>Adds the settings that approve removals to those of a program.</summary>
+    /// <remarks>Their value names the program, so that each upgrade's proposal shows all of its removals as changes.</remarks>
+    public static Dictionary<string, string> WithRemovals(
+        IReadOnlyDictionary<string, string> program,
+        IEnumerable<string> removals
+    )
+    {
+        var value = $"for {ConfigurationChanges.Of(program).Digest.ToHex()[..8]}";
+        return program.Concat(removals.Select(name => KeyValuePair.Create(Setting.Removal + name, value))).ToDictionary();
+    }
+
+    /// <summary>Finds a removal of a checked build that an upgrade to that build must name, and does not; null for none.</summary>
+    public static string? FindOmitted(IReadOnlyDictionary<string, string> checkedBuild, ClusterConfiguration next) =>
+        next.DescribeDifference(checkedBuild) is not null
+            ? null
+            : checkedBuild
+                .Where(setting =>
+                    Setting.IsRemoval(setting.Key) && next.Settings.GetValueOrDefault(setting.Key) != setting.Value
+                )
+                .Select(static setting => setting.Key[Setting.Removal.Length..])
+                .FirstOrDefault(Removal.BlocksCalls);
 
     public static void Save(string folder, IReadOnlyDictionary<string, string> program) =>
         FileSync.Replace(Path.Combine(folder, ConfigFolder.NextProgram), file =>

@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
@@ -32,6 +33,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>True if the imported values may lack members, which then get their defaults.</summary>
     public bool AllowsDefaults { get; init; }
 
+    /// <summary>True if the imported lines may have data that the classes remove.</summary>
+    public bool AllowsRemovals { get; init; }
+
     /// <summary>The domain of the imported names that show none.</summary>
     public string? DefaultDomain { get; init; }
 
@@ -61,6 +65,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 
     /// <summary>After a recovery, the result of <see cref="RevivedKeys.FindChanged"/>.</summary>
     public string[]? LostRoleChanges { get; init; }
+
+    /// <summary>After the check of a build, what that build removes.</summary>
+    public Removal[]? Removals { get; init; }
 
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)

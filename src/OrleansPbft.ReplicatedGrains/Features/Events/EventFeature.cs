@@ -18,11 +18,11 @@ internal sealed class EventFeature : CallFeature
 
     public override RowKind[] Rows =>
         [
-            new(EventSegments.Prefix, OnImport.LeaveOut),
-            new(EventLog.HeaderPrefix, OnImport.Rebuild, InQuota.Ignored),
-            new(EventLog.MarkerPrefix, OnImport.Rebuild) { IsCommon = true },
-            new(EventLog.IndexPrefix, OnImport.Rebuild),
-            new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion),
+            new(EventSegments.Prefix, OnImport.LeaveOut) { IsByType = true },
+            new(EventLog.HeaderPrefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
+            new(EventLog.MarkerPrefix, OnImport.Rebuild) { IsCommon = true, IsByType = true },
+            new(EventLog.IndexPrefix, OnImport.Rebuild) { IsByType = true },
+            new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion) { IsByType = true },
         ];
 
     public static void Publish(GrainActivation publisher, object @event)
@@ -145,8 +145,16 @@ internal sealed class EventFeature : CallFeature
     /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
     private static string? FindLoss(StoredStateCheck check, GrainClass grain, StoredEvent published)
     {
+        // A publisher records its schema. Without one, the class has only the name of a removed type.
+        if (published.Publisher is not null && !check.State.Contains(grain.SchemaKey))
+            return $"A removed grain type {grain.Name} has published stream items that are still kept, and the readers of this class could read them. Give it another name.";
+        check.Retired.Grain = new(grain.Name, published.Key);
         if (grain.RetiresEvent(published.Name))
+        {
+            check.Retired.Add(RetiredValues.Events, published.Name, count: 1);
             return null;
+        }
+
         var kind = published.Publisher is null ? "event" : "stream item";
         var retire = $"[RetiredEvent(\"{published.Name}\")] on {grain.Type.Name}";
         if (published.FindType(grain.KnownTypes) is not { } type)

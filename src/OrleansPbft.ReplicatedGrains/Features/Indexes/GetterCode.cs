@@ -1,13 +1,15 @@
 using System.Globalization;
 using System.Reflection;
 using System.Reflection.Emit;
+using System.Runtime.CompilerServices;
 using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Describes the code that the getter of an index can run, so that an upgrade can tell whether it has changed.</summary>
 /// <remarks>
-/// The text has no metadata tokens and no numbers of generated members, because those change with unrelated code. Only
+/// The text has no metadata tokens, because those change with unrelated code. It has none of the application's names
+/// either, so a rename changes nothing: what is stored goes by its stored key, and the rest by its structure. Only
 /// woven assemblies are read. For all other code, <see cref="IndexFeature.FindMismatch"/> compares the values.
 /// </remarks>
 internal sealed class GetterCode
@@ -17,11 +19,23 @@ internal sealed class GetterCode
     private readonly GrainClass _grain;
     private readonly StringBuilder _text = new();
     private readonly OrderedDictionary<MethodBase, int> _methods = []; // numbered in the order of their discovery
+    private readonly Dictionary<(Module, int Token), int> _others = []; // types and fields, likewise
+    private readonly Dictionary<(Module, int Token), string> _storedKeys = [];
+    private readonly HashSet<(string Name, Type Type)> _derived = []; // the stored discriminators
 
     public GetterCode(GrainClass grain, MethodInfo getter)
     {
         _grain = grain;
+        var roots = grain.Facets.Select(static facet => facet.Codec).Append(grain.Fields);
+        foreach (var (_, codec) in roots.SelectMany(static root => Codecs.Walk("", root)))
+        {
+            foreach (var member in ((codec as IObjectCodec)?.Members ?? (codec as FieldsCodec)?.Members)?.Members ?? [])
+                _storedKeys[IdOf(member.Field)] = member.StoredName;
+            _derived.UnionWith((codec as IObjectCodec)?.Derived.Select(static one => (one.Name, one.Codec.Type)) ?? []);
+        }
+
         AddCall(getter);
+        AddParts(getter.ReturnType);
         for (var next = 0; next < _methods.Count; next++)
             Read(_methods.GetAt(next).Key);
     }
@@ -31,9 +45,63 @@ internal sealed class GetterCode
 
     public override string ToString() => _text.ToString();
 
-    /// <summary>Removes the numbers from a generated name, such as <c>&lt;&gt;c__DisplayClass3_0</c>.</summary>
-    private static string NameOf(MemberInfo member) =>
-        member.Name.StartsWith('<') ? member.Name.TrimEnd([.. "0123456789_"]) : member.Name;
+    private static (Module, int) IdOf(MemberInfo member) => (member.Module, member.MetadataToken);
+
+    /// <summary>True for the methods that the compiler writes to print a record. Hardly any getter calls them.</summary>
+    private static bool PrintsNames(MethodInfo method) =>
+        method.Name is nameof(ToString) or "PrintMembers" && method.IsDefined(typeof(CompilerGeneratedAttribute));
+
+    private string NumberOf(MemberInfo member)
+    {
+        _others.TryAdd(IdOf(member), _others.Count);
+        return string.Create(CultureInfo.InvariantCulture, $"#{_others[IdOf(member)]}");
+    }
+
+    /// <summary>Tells a derived class or an interface from its siblings, by the stored names of its classes.</summary>
+    private string DiscriminatorsOf(Type type) =>
+        type.IsInterface || (type.BaseType is { } parent && IsFollowed(parent))
+            ? string.Join(
+                ',',
+                _derived
+                    .Where(one => one.Type.IsAssignableTo(type))
+                    .Select(static one => one.Name)
+                    .Order(StringComparer.Ordinal)
+            )
+            : "";
+
+    private string KeyOf(FieldInfo field)
+    {
+        var owner = field.DeclaringType!;
+        if (!IsFollowed(owner) || field.Attributes.HasFlag(FieldAttributes.HasFieldRVA)) // named by its data's hash
+            return field.Name;
+        if (_storedKeys.TryGetValue(IdOf(field), out var key))
+            return $"'{key}'";
+        if (field.IsStatic || owner.Name.StartsWith('<')) // the code that assigns it is followed too
+            return NumberOf(field);
+        var facet = Array.Find(_grain.Facets, one =>
+            owner.IsAssignableFrom(_grain.Type)
+            && one.Parameter?.Name is { } name
+            && TypeMember.Normalize(name) == TypeMember.Normalize(field.Name)
+        );
+        return facet is not null
+            ? $"state {facet.Name}"
+            : owner
+                .GetFields(TypeMember.Own)
+                .Count(other => other.FieldType == field.FieldType && other.MetadataToken < field.MetadataToken)
+                .ToString(CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Adds the type of an index with its parts, in the order in which they are sorted.</summary>
+    private void AddParts(Type type)
+    {
+        type = Nullable.GetUnderlyingType(type) ?? type;
+        AddName(type);
+        foreach (var part in OrderedKey.Supports(type) ? OrderedKey.FieldsOf(type) : [])
+        {
+            Add(KeyOf(part));
+            AddParts(part.FieldType);
+        }
+    }
 
     private bool IsFollowed(Type type) =>
         !type.HasElementType && (type.Assembly == _grain.Type.Assembly || GrainMeter.IsCounted(type.Assembly));
@@ -84,7 +152,7 @@ internal sealed class GetterCode
     private void AddField(FieldInfo field, bool isRead)
     {
         var owner = field.DeclaringType!;
-        Add(NameOf(field));
+        Add(KeyOf(field));
         AddName(field.FieldType);
         if (field.IsStatic && IsFollowed(owner) && owner.TypeInitializer is { } initializer)
             Follow(initializer);
@@ -119,7 +187,8 @@ internal sealed class GetterCode
                 .Assembly.GetTypes()
                 .Union(_grain.Type.Assembly.GetTypes())
                 .Where(owner.IsAssignableFrom)
-                .OrderBy(static type => type.FullName, StringComparer.Ordinal);
+                .OrderBy(DiscriminatorsOf, StringComparer.Ordinal)
+                .ThenBy(static type => type.FullName, StringComparer.Ordinal);
         FollowVirtual(types, method.Name);
     }
 
@@ -127,6 +196,8 @@ internal sealed class GetterCode
     private void AddInstance(Type type)
     {
         AddName(type);
+        if (!type.IsGenericParameter && IsFollowed(type))
+            Add(DiscriminatorsOf(type));
         if (
             !type.IsGenericParameter
             && !type.IsAssignableTo(typeof(IAddressable))
@@ -139,9 +210,16 @@ internal sealed class GetterCode
     private void AddName(Type type)
     {
         Add(
-            type is { IsEnum: true, ContainsGenericParameters: false } && IsFollowed(type)
-                ? _grain.Codecs.Of(type).Shape ?? type.Name
-                : NameOf(type)
+            type switch
+            {
+                { IsArray: true } => $"[{new string(',', type.GetArrayRank() - 1)}]",
+                { HasElementType: true } => "&",
+                { IsGenericParameter: true } => new string('!', type.GenericParameterPosition + 1),
+                _ when !IsFollowed(type) => type.Name,
+                { IsEnum: true, ContainsGenericParameters: false } when _grain.Codecs.Of(type).Shape is { } shape =>
+                    shape[type.Name.Length..],
+                _ => NumberOf(type),
+            }
         );
         Array.ForEach(type.HasElementType ? [type.GetElementType()!] : type.GenericTypeArguments, AddName);
     }
@@ -154,7 +232,7 @@ internal sealed class GetterCode
             .SelectMany(static type => type.GetMethods(Declared).OrderBy(static method => method.MetadataToken));
         foreach (
             var method in methods.Where(method =>
-                method.IsVirtual && (name is null || method.Name.Split('.')[^1] == name)
+                method.IsVirtual && (name is null ? !PrintsNames(method) : method.Name.Split('.')[^1] == name)
             )
         )
             Follow(method);

@@ -37,11 +37,7 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
     {
         get
         {
-            var parts = string.Join(
-                ',',
-                Layout.Parts.Select(static part => $"{part.Name} {part.Codec.Shape ?? part.Codec.Type.Name}")
-            );
-            var text = string.Create(CultureInfo.InvariantCulture, $"{_attribute!.Version}\n{parts}\n{Code}");
+            var text = string.Create(CultureInfo.InvariantCulture, $"{_attribute!.Version}\n{Code}");
             return $"{this}/{Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..32]}";
         }
     }

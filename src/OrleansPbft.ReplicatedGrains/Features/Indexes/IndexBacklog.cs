@@ -2,19 +2,23 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Counts the unindexed grains, and asks for the poll that begins a fill, because nobody may call.</summary>
+/// <summary>Counts the unindexed grains, and asks for the polls that begin a fill or delete a removed type, because nobody may call.</summary>
 /// <remarks>It writes nothing, so it may compare the state with the classes.</remarks>
 internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : BatchFeature
 {
     private long _unindexed;
     private Instant _notBefore;
+    private bool _hasNoRemovals; // a type without a class gets no new rows, so this stays true
 
     /// <inheritdoc cref="IBacklogSource.UnindexedGrains"/>
     public long Unindexed => Volatile.Read(ref _unindexed);
 
+    /// <summary>Tells whether a removed grain type has rows that may be deleted; null if no removal is approved.</summary>
+    public Func<bool>? HasRemovals { get; set; }
+
     public override void OnRestored()
     {
-        _notBefore = default;
+        (_notBefore, _hasNoRemovals) = (default, false);
         Volatile.Write(ref _unindexed, catalog.CountUnindexed(state));
     }
 
@@ -26,8 +30,14 @@ internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : B
         // A fill runs in polls, and any call may repair a grain.
         if (effects.HasFlag(OperationEffects.Polled) || Unindexed > 0)
             Volatile.Write(ref _unindexed, catalog.CountUnindexed(state));
-        return catalog.NeedsFill(state) ? OperationEffects.Scheduled : OperationEffects.None;
+        return NeedsPoll() ? OperationEffects.Scheduled : OperationEffects.None;
     }
 
-    public override long? NextDue(MemberKeys members) => catalog.NeedsFill(state) ? _notBefore.Microseconds : null;
+    public override long? NextDue(MemberKeys members) => NeedsPoll() ? _notBefore.Microseconds : null;
+
+    private bool NeedsPoll()
+    {
+        _hasNoRemovals = _hasNoRemovals || HasRemovals?.Invoke() != true;
+        return !_hasNoRemovals || catalog.NeedsFill(state);
+    }
 }

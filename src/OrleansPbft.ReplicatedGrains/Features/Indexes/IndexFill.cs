@@ -52,7 +52,7 @@ internal sealed record IndexFill(
 
         if (
             transaction.Ordered.Context.IsStateFull
-            || new SchemaStore(state, transaction.Classes).IsBlocked(store.Index.Grain)
+            || new SchemaStore(state, transaction.Classes).IsBlocked(store.Index.Grain, transaction.Call!)
         )
         {
             store.Save(store.Status with { State = IndexState.Paused });

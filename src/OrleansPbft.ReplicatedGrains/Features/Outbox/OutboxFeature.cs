@@ -45,7 +45,10 @@ internal sealed class OutboxFeature : CallFeature
     {
         foreach (var request in new OutboxStore(check.State).All)
         {
-            if (check.FindLoss(new(request.Grain, request.Key), grain => FindLoss(check, grain, request)) is { } loss)
+            var loss = check.GoneTypes.Contains(request.Grain)
+                ? $"there is no grain {request.Grain} any more. Wait for the answer, or cancel the request."
+                : check.FindLoss(new(request.Grain, request.Key), grain => FindLoss(check, grain, request));
+            if (loss is not null)
                 check.Losses.TryAdd(
                     request.Grain,
                     $"{request.Grain}/{request.Key} has the waiting request {request.Name}, but {loss}"

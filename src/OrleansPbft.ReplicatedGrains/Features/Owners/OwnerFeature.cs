@@ -10,7 +10,7 @@ internal sealed class OwnerFeature : CallFeature
     private static readonly string Limits = $"at most {MaxOwners} strings of at most {UserName.MaxChars} characters";
 
     public override RowKind[] Rows =>
-        [new(OwnerStore.Prefix, OnImport.Copy), new(OwnerStore.PeriodsKey, OnImport.Copy)];
+        [new(OwnerStore.Prefix, OnImport.Copy) { IsByType = true }, new(OwnerStore.PeriodsKey, OnImport.Copy)];
 
     public override void Reconcile(RunningCall call) => new OwnerStore(call.State, call.Classes).FollowClasses();
 

@@ -125,6 +125,7 @@ internal sealed class SchemaBuilder
                 .Methods.SelectMany(static entry => DescribeTuples(entry.Method.Name, entry.Method))
                 .DistinctBy(static line => line.Key),
             .. Retire(_grain.RetiredStates),
+            .. _grain.RetiredEvents.Select(static name => new SchemaLine(SchemaKind.RetiredEvent, name)),
         ];
         for (var i = 0; i < _names.Count; i++)
         {
@@ -219,6 +220,7 @@ internal sealed class SchemaBuilder
         return new(SchemaKind.Class, key)
         {
             Name = NameOf(codec.Type),
+            Source = members,
             Bases = bases is [] ? null : string.Join(',', bases),
             Children =
             [

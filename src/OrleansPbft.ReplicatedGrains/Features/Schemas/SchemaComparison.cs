@@ -59,6 +59,9 @@ internal sealed class SchemaComparison
 
     public List<EnumChange> Enums { get; } = [];
 
+    /// <summary>The definitions that were compared, each with the first <see cref="Place.Root"/> that leads to them.</summary>
+    public List<(SchemaLine Old, SchemaLine New, SchemaKind Root)> Pairs { get; } = [];
+
     /// <summary>Finds another line that has taken the name of an old line, although it does not read its key.</summary>
     private static SchemaLine? FindMoved(SchemaLine old, SchemaLine? reader, IEnumerable<SchemaLine> candidates) =>
         candidates.FirstOrDefault(line =>
@@ -258,6 +261,7 @@ internal sealed class SchemaComparison
 
     private void CompareDefinitions(SchemaLine old, SchemaLine now, Place place)
     {
+        Pairs.Add((old, now, place.Root));
         if (old.Kind != SchemaKind.Class)
         {
             CompareEnums(old, now, place);

@@ -7,7 +7,7 @@ internal sealed class SchemaFeature : CallFeature
 {
     private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover
 
-    public override RowKind[] Rows => [new(SchemaStore.Prefix, OnImport.Merge)];
+    public override RowKind[] Rows => [new(SchemaStore.Prefix, OnImport.Merge) { IsByType = true }];
 
     /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
     public override void Reconcile(RunningCall call) =>
@@ -32,7 +32,7 @@ internal sealed class SchemaFeature : CallFeature
     }
 
     public override bool MustWait(RunningCall call) =>
-        call.SchemaUses.Exists(use => new SchemaStore(call.State, call.Classes).IsBlocked(use.Grain));
+        call.SchemaUses.Exists(use => new SchemaStore(call.State, call.Classes).IsBlocked(use.Grain, call));
 
     public override void BeginCheck(StoredStateCheck check)
     {
@@ -41,6 +41,9 @@ internal sealed class SchemaFeature : CallFeature
             check.Losses.Add(grain, conflicts);
         check.CheckEnum = schemas.CreateEnumCheck();
     }
+
+    public override IEnumerable<Removal> FindRemovals(StoredStateCheck check) =>
+        new SchemaStore(check.State, check.Classes).FindRemovals(check.Retired);
 
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {

@@ -85,7 +85,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
         set => _properties["default"] = value;
     }
 
-    /// <summary>An enum's type, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>
+    /// <summary>An enum's type, a class's <see cref="MemberSet"/>, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>
     public object? Source { get; init; }
 
     /// <summary>True for a state or a durable collection.</summary>
@@ -132,7 +132,10 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
         Children.Find(child => child.Kind is >= SchemaKind.Class and <= SchemaKind.Flags && child.Key == name);
 
     /// <summary>Prints one of a grain's lines, and the definitions of all types that it leads to.</summary>
-    public string PrintWithTypes(SchemaLine root)
+    public string PrintWithTypes(SchemaLine root) => string.Concat(WithTypes(root));
+
+    /// <summary>Lists one of a grain's lines, and the definitions of all types that it leads to.</summary>
+    public List<SchemaLine> WithTypes(SchemaLine root)
     {
         List<SchemaLine> reached = [root];
         for (var i = 0; i < reached.Count; i++)
@@ -141,7 +144,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
             reached = [.. reached.Union(names.Select(FindType).OfType<SchemaLine>())];
         }
 
-        return string.Concat(reached);
+        return reached;
     }
 
     public override string ToString() => Print(new(), depth: 0).ToString();

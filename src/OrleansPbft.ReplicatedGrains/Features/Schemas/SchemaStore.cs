@@ -20,6 +20,15 @@ internal sealed record SchemaUpdate(
 )
 {
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
+
+    public Retirement[] Retirements { get; init; } = [];
+
+    /// <summary>Says why the calls of the class must fail; null if they may run.</summary>
+    public string? FindObstacle(RemovalConsent consent) =>
+        BlockingConflict is not null ? $"This version of the grains would misread stored data. {BlockingConflict}"
+        : Array.Find(Retirements, one => Removal.BlocksCalls(one.Name) && !consent.Allows(one.Name)) is { } unapproved
+            ? $"This version of the grains would delete stored data, but the removal {unapproved.Name} is not approved. {Removal.Manual}"
+        : null;
 }
 
 /// <summary>Keeps the schema of each grain type in the replicated state, beside the data that it describes.</summary>
@@ -40,8 +49,17 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <summary>Returns the recorded schema of a class; null if there is none.</summary>
     public SchemaLine? Find(GrainClass grain) => Decode(RowOf(grain));
 
-    /// <summary>True if a class has a <see cref="SchemaComparison.BlockingConflict"/>.</summary>
-    public bool IsBlocked(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).BlockingConflict is not null;
+    /// <summary>True if a class conflicts with its schema, or retires stored data without consent.</summary>
+    public bool IsBlocked(GrainClass grain, RunningCall call) =>
+        RowOf(grain) is { IsEmpty: false } row
+        && GetUpdate(new(grain), row).FindObstacle(call.Runner.Settings.Removals) is not null;
+
+    /// <summary>Lists what the classes retire, and their schemas do not retire yet.</summary>
+    public IEnumerable<Removal> FindRemovals(RetiredValues values) =>
+        from grain in classes.All
+        let row = RowOf(grain)
+        from keys in GetUpdate(new(grain), row).Retirements.GroupBy(static one => one.Name)
+        select Retirement.Describe(grain, [.. keys], values, hasSchema: !row.IsEmpty);
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
@@ -72,8 +90,9 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (row.IsEmpty && !hasWritten)
             return false;
         var update = GetUpdate(use, row);
-        if (update.BlockingConflict is { } conflict)
-            throw new OperationRejectedException($"This version of the grains would misread stored data. {conflict}");
+        // A class without a schema has stored nothing that it could remove.
+        if (update.FindObstacle(row.IsEmpty ? RemovalConsent.All : call.Runner.Settings.Removals) is { } obstacle)
+            throw new OperationRejectedException(obstacle);
         if (update.IsNeeded)
             Write(use.Grain, update, call);
         return true;
@@ -120,7 +139,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         {
             if (
                 Compare(new(grain), RowOf(grain), evaluatesDefaults: false)
-                is not { IsNeeded: true, BlockingConflict: null } update
+                    is not { IsNeeded: true } update
+                || update.FindObstacle(call.Runner.Settings.Removals) is not null
             )
                 continue;
             var (encoder, delta) = (new ValueDelta(update.Before), new ArrayBufferWriter<byte>());
@@ -195,7 +215,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                 comparison.Conflicts,
                 comparison.BlockingConflict,
                 comparison.Enums
-            );
+            )
+            {
+                Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
+            };
         }
         catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
         {

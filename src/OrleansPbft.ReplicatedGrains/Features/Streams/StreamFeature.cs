@@ -6,10 +6,20 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class StreamFeature : CallFeature
 {
     public override RowKind[] Rows =>
-        [new(Subscriptions.ByGrain, OnImport.Convert), new(Subscriptions.ByStream, OnImport.Rebuild)];
+        [new(Subscriptions.ByGrain, OnImport.Convert) { IsByType = true }, new(Subscriptions.ByStream, OnImport.Rebuild)];
 
     public override void OnDeleting(GrainActivation grain) =>
         new Subscriptions(grain.Transaction.State).RemoveAll(grain.Path);
+
+    public override bool TryDeleteOneOf(RunningCall call, string type)
+    {
+        var prefix = $"{Subscriptions.ByGrain}{type}/";
+        if (call.State.Keys(prefix).FirstOrDefault() is not { } key)
+            return false;
+        var (grain, stream) = Subscriptions.Parse(prefix + key);
+        new Subscriptions(call.State).Remove(stream, grain);
+        return true;
+    }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
         EventFeature.SourceOf(call) switch

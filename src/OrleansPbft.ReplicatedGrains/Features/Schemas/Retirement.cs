@@ -1,0 +1,66 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>A key that a class retires, and that its recorded schema does not retire yet.</summary>
+/// <param name="Name">The name of its <see cref="Removal"/>. Several keys can share one.</param>
+/// <param name="Owner">See <see cref="RetiredValues"/>.</param>
+/// <param name="Former">The name that the key had in the earlier code; null if that is unknown.</param>
+internal sealed record Retirement(string Name, object Owner, string Key, string? Former = null)
+{
+    /// <summary>Lists the retirements of a class. A call that records a schema adds none that <see cref="Removal.BlocksCalls"/>.</summary>
+    /// <param name="recorded">The schema that was compared; null if there is none.</param>
+    public static IEnumerable<Retirement> FindNew(GrainClass grain, SchemaLine? recorded, SchemaComparison comparison)
+    {
+        var schema = comparison.Schema;
+        foreach (var key in grain.RetiredStates.Where(key => recorded?.Find(SchemaKind.Retired, key) is null))
+            yield return new(Removal.NameOf("state", $"{grain.Name}.{key}"), RetiredValues.States, key);
+        foreach (var key in grain.RetiredEvents.Where(key => recorded?.Find(SchemaKind.RetiredEvent, key) is null))
+            yield return new(Removal.NameOf("event", $"{grain.Name}.{key}"), RetiredValues.Events, key);
+
+        var stored = schema
+            .Children.Where(static line => line.IsFacet || line.Kind == SchemaKind.Fields)
+            .SelectMany(schema.WithTypes)
+            .ToHashSet();
+        foreach (var type in schema.All(SchemaKind.Class))
+        {
+            var isStored = stored.Contains(type);
+            var earlier = comparison
+                .Pairs.Where(pair =>
+                    pair.New == type && (isStored ? pair.Root == SchemaKind.Grain : pair.Root != SchemaKind.Result)
+                )
+                .Select(static pair => pair.Old)
+                .ToList();
+            var (kind, path) =
+                type.Source == grain.Fields.Members
+                    ? ("field", grain.Name)
+                    : (isStored ? "member" : "message", $"{grain.Name}.{type.Name}");
+            foreach (var key in type.All(SchemaKind.Retired).Select(static line => line.Key))
+            {
+                if (earlier is [] ? isStored : earlier.Exists(old => old.Find(SchemaKind.Retired, key) is null))
+                    yield return new(
+                        Removal.NameOf(kind, $"{path}.{TypeMember.Normalize(key)}"),
+                        type.Source!,
+                        key,
+                        earlier.FirstOrDefault()?.Find(SchemaKind.Member, key)?.Name
+                    );
+            }
+        }
+    }
+
+    /// <summary>Describes the removal of the keys that share a name.</summary>
+    public static Removal Describe(GrainClass grain, Retirement[] keys, RetiredValues values, bool hasSchema)
+    {
+        var name = keys[0].Name;
+        var found = Array.ConvertAll(keys, one => values.Find(grain.Name, one.Owner, one.Key));
+        var count = found.Sum(static one => one.Count);
+        var example = Array.Find(found, static one => one.Count > 0).First;
+        var former = Array.Find(keys, static one => one.Former is not null && one.Former != one.Key)?.Former;
+        return new(
+            name,
+            (former is null ? "" : $"({former}) ")
+                + $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.",
+            hasSchema || count > 0
+        );
+    }
+}
