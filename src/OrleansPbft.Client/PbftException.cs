@@ -164,6 +164,15 @@ public sealed class PbftIndexNotReadyException(string message)
     : PbftException("index-not-ready", message, mayHaveExecuted: false);
 
 /// <summary>
+/// A call or a read needs a grain whose migration has failed or is still under way. Nothing changed, and the call's id
+/// has no outcome yet. Try again later.
+/// </summary>
+/// <param name="message">Names the grain and the migration.</param>
+/// <param name="inner">At a replica, why the migration has failed in this call; otherwise null.</param>
+public sealed class PbftMigrationPendingException(string message, Exception? inner = null)
+    : PbftException("migration-pending", message, mayHaveExecuted: false, inner);
+
+/// <summary>
 /// The replicated service refused the operation or failed, or the replicas did not agree on its outcome. Nothing
 /// changed.
 /// </summary>

@@ -99,6 +99,20 @@ public static class GrainDataExtensions
             cancellationToken
         );
 
+    /// <summary>Tells how far the grains of a type are migrated. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
+    /// <param name="client">The client.</param>
+    /// <param name="after">The <see cref="MigrationStatus.Next"/> of the previous answer; null for the first failed grains.</param>
+    /// <param name="cancellationToken">Cancels the read.</param>
+    /// <exception cref="UnauthorizedAccessException">The client may not list the keys.</exception>
+    /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
+    public static Task<MigrationStatus> GetMigrationStatusAsync<TGrain>(
+        this IPbftClient client,
+        string? after = null,
+        CancellationToken cancellationToken = default
+    )
+        where TGrain : IReplicatedGrain =>
+        ReadAsync<MigrationStatus>(client, GrainCall.GetMigrationStatus(NameOf<TGrain>(), after), cancellationToken);
+
     /// <summary>Checks whether a grain exists. The grain class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <returns>True if fields, a state or a collection are stored for the grain.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read this key.</exception>

@@ -277,6 +277,10 @@ internal sealed class CallBudget
 
     public Exception Abort(string problem) => Failure ??= new OperationRejectedException(problem);
 
+    /// <summary>Stops the call with an exception that explains any earlier failure, except a fault of this machine.</summary>
+    public Exception Replace(Exception problem) =>
+        Failure is not null && ReplicatedState.IsOfThisMachine(Failure) ? Failure : Failure = problem;
+
     /// <summary>
     /// Stops the call, and returns the exception to throw. An earlier failure takes precedence, unless the new problem
     /// is a fault of this machine, such as a lack of memory.

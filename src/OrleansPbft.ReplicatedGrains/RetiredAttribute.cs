@@ -1,12 +1,11 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// Says that a field or property of an earlier version was removed on purpose. Its stored values are ignored, and are deleted when
-/// the object is next written. Without this attribute, an upgrade that would lose them is refused.
+/// Says that a field or property of an earlier version was removed on purpose. The replicas delete its stored values,
+/// after each grain's migrations have read them. Without this attribute, an upgrade that would lose them is refused.
 /// </summary>
 /// <remarks>
-/// Keep the attribute as long as any grain may still have a stored value of the removed member. The retired name or id
-/// cannot be used for another member.
+/// The members must consent to the upgrade that adds this attribute. Keep it, so that no other member gets the name or id.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, AllowMultiple = true, Inherited = false)]
 public sealed class RetiredAttribute : Attribute

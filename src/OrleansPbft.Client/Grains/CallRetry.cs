@@ -68,8 +68,11 @@ internal static class CallRetry
             PbftOperationException refused => refused.Status == ExecutionStatus.NotExecuted,
             PbftRefusedException refused => refused.Status == (int)HttpStatusCode.TooManyRequests,
             InvalidDataException => false, // a relay was caught lying
-            ArgumentException or PbftIndexNotReadyException or PbftNotListedException or PbftFaultyClusterException =>
-                false,
+            ArgumentException
+            or PbftIndexNotReadyException
+            or PbftMigrationPendingException
+            or PbftNotListedException
+            or PbftFaultyClusterException => false,
             _ => true,
         };
 }

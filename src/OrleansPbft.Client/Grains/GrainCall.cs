@@ -107,6 +107,10 @@ internal sealed record GrainCall(
     public static GrainCall ListUnindexedKeys(string grain, string index, string? after, int limit) =>
         With(nameof(ListUnindexedKeys), grain, index, after, limit);
 
+    /// <summary>Asks for the <see cref="MigrationStatus"/> of a grain type, with the failed grains after a key.</summary>
+    public static GrainCall GetMigrationStatus(string grain, string? after) =>
+        With(nameof(GetMigrationStatus), grain, after);
+
     /// <summary>Asks whether anything is stored for a grain.</summary>
     public static GrainCall Exists(string grain, string key) => With(nameof(Exists), grain, key);
 

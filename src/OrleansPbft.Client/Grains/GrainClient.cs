@@ -91,6 +91,8 @@ internal sealed class GrainClient(IPbftClient client)
             : thrown.ClassName == typeof(PbftResultDroppedException).FullName
                 ? new PbftResultDroppedException(message, sequence: default)
             : thrown.ClassName == typeof(PbftIndexNotReadyException).FullName ? new PbftIndexNotReadyException(message)
+            : thrown.ClassName == typeof(PbftMigrationPendingException).FullName
+                ? new PbftMigrationPendingException(message)
             : new PbftOperationException(status, message) { Details = thrown };
     }
 

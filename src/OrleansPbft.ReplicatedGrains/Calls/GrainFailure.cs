@@ -189,8 +189,7 @@ internal static class GrainFailure
     private static string FindNamedTuple(Type type) =>
         (
             from part in Codecs.Walk(type.Name, FieldsOf(type))
-            from member in ((part.Codec as IObjectCodec)?.Members ?? (part.Codec as FieldsCodec)?.Members)?.Members
-                ?? []
+            from member in MemberSet.Of(part.Codec)?.Members ?? []
             where member.Field.IsDefined(typeof(TupleElementNamesAttribute))
             select part.Path + member.Step
         ).FirstOrDefault("");

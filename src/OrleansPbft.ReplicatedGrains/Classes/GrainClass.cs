@@ -69,6 +69,7 @@ internal sealed class GrainClass
             .FirstOrDefault(static getter => getter is { IsVirtual: true, IsFamily: true });
         History = type.GetCustomAttribute<KeepHistoryAttribute>(inherit: true);
         Callbacks = new(type);
+        Migrations = GrainMigration.AllOf(this);
         ImplicitSubscriptions = [.. type.GetCustomAttributes<ImplicitStreamSubscriptionAttribute>(inherit: true)];
         _readers = [.. type.GetCustomAttributes<AllowReadAttribute>(inherit: true)];
         _subscribers = type.GetCustomAttribute<AllowSubscribersAttribute>(inherit: true);
@@ -123,6 +124,25 @@ internal sealed class GrainClass
 
     /// <summary>The indexes, sorted by name.</summary>
     public GrainIndex[] Indexes { get; }
+
+    /// <summary>The migrations, sorted by number.</summary>
+    public GrainMigration[] Migrations { get; }
+
+    /// <summary>The <see cref="GrainRecord.Version"/> of a new grain.</summary>
+    public int Version => Migrations is [.., var last] ? last.Number : 0;
+
+    /// <summary>All that the class retires in a grain's data, each with the collection whose entries have it, if any.</summary>
+    public (string Path, string? Collection)[] Retirements =>
+        field ??= [
+            .. RetiredStates.Select(static name => (name, (string?)null)),
+            .. from source in Facets.Select(facet => new ValueSource(this, facet)).Prepend(new(this, Facet: null))
+            from part in Codecs.Walk(source.Member, source.Codec)
+            from key in MemberSet.Of(part.Codec)?.Retired ?? []
+            select ($"{part.Path}.{key}", source.Collection),
+        ];
+
+    /// <summary>True if a grain needs a record for its fields alone, or to show that it has been activated.</summary>
+    public bool HasFields => HasActivation || Fields.Members.Members.Length > 0;
 
     /// <summary>The class's override of <see cref="ReplicatedGrain.Owners"/>; null if it has none.</summary>
     public MethodInfo? OwnersGetter { get; }
@@ -203,6 +223,15 @@ internal sealed class GrainClass
 
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
     public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
+
+    /// <summary>Finds the migration that a grain needs next; null if it needs none, or does not exist.</summary>
+    public GrainMigration? FindMigration(GrainRecord record)
+    {
+        if (Migrations is [] || record.Members is [])
+            return null;
+        var version = record.Version;
+        return version >= Version ? null : Migrations.First(migration => migration.Number > version);
+    }
 
     /// <exception cref="OperationRejectedException">There is no such index.</exception>
     public GrainIndex GetIndex(string name) =>

@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Transactions.Abstractions;
 using OrleansPbft.Client;
@@ -137,6 +138,19 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
                         : null,
             };
     }
+
+    /// <summary>Creates a new state. As in Orleans, a class without a parameterless constructor begins with zeroed fields.</summary>
+    public static object? CreateDefault(Codec codec) =>
+        codec.Type.IsAbstract ? null
+        : codec.Type.GetConstructor(TypeMember.AnyInstance, []) is { } constructor
+            ? constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null)
+        : Nullable.GetUnderlyingType(codec.Type) is null && (codec is IObjectCodec || codec.Type.IsValueType)
+            ? RuntimeHelpers.GetUninitializedObject(codec.Type)
+        : null;
+
+    /// <summary>Gets the value of a state that a grain has never written: the default that it has stored, or a new one.</summary>
+    public object? ReadDefault(GrainActivation grain) =>
+        grain.Record.FindState(Name) is { } stored ? grain.ReadState(Name, Codec, stored) : CreateDefault(Codec);
 
     /// <summary>Finds the encoded keys of a range of this collection.</summary>
     /// <exception cref="OperationRejectedException">The range does not fit the keys.</exception>

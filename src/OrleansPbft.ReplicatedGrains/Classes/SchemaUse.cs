@@ -46,6 +46,7 @@ internal enum SchemaKind
     Result,
     Tuple,
     Retired,
+    Migration,
     Class,
     Enum,
     Flags,

@@ -33,8 +33,11 @@ internal abstract class CallFeature
     /// <exception cref="OperationRejectedException">The call must fail.</exception>
     public virtual void AfterCall(RunningCall call) { }
 
-    /// <summary>An ordered call has recorded that these members of a class's records now have another form.</summary>
+    /// <summary>An ordered call has recorded that these members of a class's records now have another form or meaning.</summary>
     public virtual void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members) { }
+
+    /// <summary>The scan could not migrate a grain, so its stored values are not those that its class describes.</summary>
+    public virtual void OnMigrationFailed(GrainTransaction transaction, GrainClass grain, string key) { }
 
     /// <summary>True if scheduled work has failed for a cause that an upgrade can remove. The work is then kept.</summary>
     public virtual bool MustWait(RunningCall call) => false;

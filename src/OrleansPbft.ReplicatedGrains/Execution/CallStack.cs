@@ -54,7 +54,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var depth = budget.Depth;
         var context = SynchronizationContext.Current;
         var defaults = transaction.EnvironmentDefaults;
-        var outer = FindOutermost(call.Path);
+        var outer = call is MigrationInvocation ? null : FindOutermost(call.Path);
         var isReentry = outer is not null;
         _running.Add(call);
         try
@@ -171,8 +171,16 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         var (outerReadOnly, reads) = (ReadOnlyMethod, transaction.EnvironmentReads);
         var writingCalls = _writingCalls;
         ReadOnlyMethod = null; // OnActivateAsync may write, even during a read-only call
-        var grain = call.Grain = new(transaction, call.Class, call.Path, isForRead: call.IsReadOnly);
-        if (grain.NeedsActivation)
+        var grain = new GrainActivation(transaction, call.Class, call.Path, isForRead: call.IsReadOnly);
+        if (call is not MigrationInvocation && grain.Migration is { } migration)
+        {
+            grain.Close();
+            Migrate(call, migration);
+            grain = new(transaction, call.Class, call.Path, isForRead: call.IsReadOnly);
+        }
+
+        call.Grain = grain;
+        if (grain.NeedsActivation && !(call is MigrationInvocation && grain.TrySkipActivation()))
             Await(call, ((IGrainBase)grain.Instance).OnActivateAsync(CancellationToken.None));
         grain.Instance.OnCallEnding();
         ReadOnlyMethod = outerReadOnly;
@@ -184,12 +192,41 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
         return grain;
     }
 
+    /// <summary>Runs a grain's migrations within the call that is about to see it, or stops the whole transaction.</summary>
+    /// <remarks>No calling grain can catch the refusal, because it would take a passing cause for an answer.</remarks>
+    private void Migrate(Invocation call, GrainMigration first)
+    {
+        _ = transaction.Ordered; // so that even a read-only call is saved
+        transaction.Call!.HasMigrated = true;
+        for (GrainMigration? next = first; next is not null; )
+        {
+            var step = new MigrationInvocation(call.Class, call.Path, next) { MustFinish = true };
+            try
+            {
+                // The caller would pay for the growth. The scan needs no room.
+                if (transaction.IsStateFull)
+                    throw transaction.StateIsFull();
+                transaction.RunWithoutCaller(step);
+            }
+            catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+            {
+                throw budget.Replace(MigrationInvocation.Refuse(call.Path, next, failure));
+            }
+
+            next = step.Grain!.Migration;
+        }
+    }
+
     /// <summary>
     /// Reuses the activation of a grain that is already on the call stack. Aborts the transaction if Orleans would
     /// deadlock on this cycle of calls.
     /// </summary>
     private GrainActivation Reenter(Invocation call, Invocation outermost)
     {
+        if (_running.SkipWhile(other => other != outermost).OfType<MigrationInvocation>().FirstOrDefault() is { } step)
+            throw budget.Abort(
+                $"The migration {step} leads to {call}, but a call of {call.Path} has not ended. Use [OneWay] for that call."
+            );
         var waiting = _running.FindAll(other => other != call && other.Path == call.Path);
         if (outermost.Grain is not { } grain)
             throw new OperationRejectedException(

@@ -14,6 +14,7 @@ internal sealed class GrainActivation
     private readonly string _recordKey;
     private readonly IGrainStorage[] _facets;
     private readonly object?[] _injected; // the constructor's arguments
+    private readonly GrainRecord? _unmigrated; // the record as it was loaded, if the grain needed a migration
     private object[] _components = [];
     private ValueSnapshot? _loadedFields; // for the first TryRead
     private bool _isDeactivated;
@@ -38,6 +39,8 @@ internal sealed class GrainActivation
         _recordKey = path.ToString();
         Record = new(isBlank ? null : transaction.State.FindBytes(_recordKey));
         Exists = isBlank || Record.Members.Count > 0;
+        if (Migration is not null)
+            _unmigrated = Record.Copy();
         foreach (var feature in transaction.Features)
             feature.OnLoaded(this);
         _facets = grain.Facets is [] ? [] : Array.ConvertAll(grain.Facets, facet => facet.Create(this, facet));
@@ -78,9 +81,13 @@ internal sealed class GrainActivation
         !_isDeleted
         && (
             (HasFields && !_isDeactivated)
-            || Record.Members.Any(static member => member.Name != GrainRecord.Fields)
-            || _facets.SelectMany(static facet => facet.Loaded).Any(static value => value.IsDirty)
+            || Record.HasStates
+            || Migration is not null
+            || _facets.SelectMany(static facet => facet.Loaded).Any()
         );
+
+    /// <summary>The migration that the grain needs next; null for none. Only that migration may run on the grain.</summary>
+    public GrainMigration? Migration => Exists ? Class.FindMigration(Record) : null;
 
     /// <summary>True if the grain's <c>OnActivateAsync</c> must run before the call.</summary>
     public bool NeedsActivation { get; }
@@ -107,7 +114,7 @@ internal sealed class GrainActivation
 
     public ValueName StateName => new("The state", Path);
 
-    private bool HasFields => Class.HasActivation || Class.Fields.Members.Members.Length > 0;
+    private bool HasFields => Class.HasFields;
 
     /// <summary>
     /// Returns and clears the activation whose grain is being constructed. The base constructor of
@@ -187,6 +194,9 @@ internal sealed class GrainActivation
             );
         _isDeactivated = true;
     }
+
+    /// <summary>Leaves a grain deactivated that has no fields to store. Returns false for other grains.</summary>
+    public bool TrySkipActivation() => _isDeactivated = Class.Fields.Members.Members is [];
 
     public void Delete()
     {
@@ -273,12 +283,16 @@ internal sealed class GrainActivation
         }
 
         var owners = new ObjectOwners();
-        foreach (var name in Class.RetiredStates)
+        var isMigrating = !_isDeleted && Migration is not null;
+        foreach (var name in isMigrating ? [] : Class.RetiredStates)
             DeleteRetired(name);
-        if (_isDeactivated || !HasFields)
+        // Without $fields, this version or a later one would activate the grain again.
+        if (_isDeleted || (_isDeactivated && Class.HasActivation))
             Record.Remove(GrainRecord.Fields);
-        else
+        else if (HasFields)
             Record.Set(GrainRecord.Fields, WriteState(GrainRecord.Fields, Class.Fields, Instance, owners));
+        else if (WouldExist)
+            Record.Set(GrainRecord.Fields, GrainRecord.NoFields);
         foreach (var facet in _facets)
         {
             if (_isDeleted)
@@ -287,6 +301,12 @@ internal sealed class GrainActivation
                 facet.Flush(owners);
         }
 
+        if (WouldExist)
+            CompleteRecord();
+        else
+            Record.Clear();
+        if (isMigrating)
+            RestoreRetiredMembers();
         if (_isDeleted)
         {
             foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
@@ -305,7 +325,47 @@ internal sealed class GrainActivation
         if (Record.Find(CollectionHeader.MemberOf(name)) is { } header)
             CollectionHeader.Parse(header).DeleteEntries(Transaction.State, Path, name);
         Record.Remove(CollectionHeader.MemberOf(name));
-        Record.Remove(name);
+        Record.RemoveState(name);
+    }
+
+    /// <summary>Stores what later versions need beside the grain's data: its version, and the defaults of its states.</summary>
+    private void CompleteRecord()
+    {
+        if (!Exists && Class.Version > 0)
+            Record.Version = Class.Version;
+        foreach (var facet in Class.Facets)
+        {
+            if (!facet.IsCollection && Record.MemberOfState(facet.Name) is null)
+                Record.SetState(facet.Name, Encode(facet, GrainFacet.CreateDefault(facet.Codec)), GrainRecord.Default);
+        }
+    }
+
+    /// <summary>Stores the states in the form of the current classes, without their retired members.</summary>
+    public void RewriteStates()
+    {
+        foreach (var (facet, storage) in Class.Facets.Zip(_facets))
+        {
+            if (!facet.IsCollection && !storage.Loaded.Any() && Record.MemberOfState(facet.Name) is { } member)
+                Record.Set(member, Encode(facet, ReadState(facet.Name, facet.Codec, Record.Find(member)!.Value)));
+        }
+    }
+
+    private byte[] Encode(GrainFacet facet, object? state) =>
+        ValueWriter.Encode(facet.Codec, state, ValueUse.State, StateName);
+
+    /// <summary>Puts back what writing the fields and states has dropped, because a later migration or page may read it.</summary>
+    private void RestoreRetiredMembers()
+    {
+        var states = Class.Facets.Where(static facet => !facet.IsCollection);
+        foreach (
+            var (name, codec) in states
+                .Select(static facet => (facet.Name, facet.Codec))
+                .Append((GrainRecord.Fields, Class.Fields))
+        )
+        {
+            if (MemberSet.Of(codec)?.Retired is [_, ..] retired && Record.MemberOfState(name) is { } member)
+                Record.CopyInto(member, _unmigrated!.FindState(name), retired);
+        }
     }
 
     private ReplicatedGrain Construct()

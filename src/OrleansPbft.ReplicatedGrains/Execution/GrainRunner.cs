@@ -333,11 +333,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         if (tried.Outcome.Length <= options.MaxOutcomeBytes)
             return tried;
-        call.Ordered!.MustWait |= call.HasReconciled;
+        var hasUpgraded = call.HasReconciled || call.HasMigrated;
+        call.Ordered!.MustWait |= hasUpgraded;
         throw new OperationRejectedException(
             $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
                 + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
-                + (call.HasReconciled ? " But first try again, because this call also had to record an upgrade." : "")
+                + (hasUpgraded ? " But first try again, because this call also had to record an upgrade." : "")
         );
     }
 

@@ -78,7 +78,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// the quarantine. The origin gives no rights.
     /// </summary>
     public string? Origin =>
-        Work is not null ? Work.Origin
+        IsMigrating ? null
+        : Work is not null ? Work.Origin
         : Caller is not null ? OwnOrigin.ToString()
         : null;
 
@@ -91,7 +92,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>The name and roles of the caller's key; null if it has none.</summary>
     public ClientInfo? ClientInfo
     {
-        get => field ??= Caller is { } caller ? Clients.Find(caller) : null;
+        get => Caller is { } caller ? field ??= Clients.Find(caller) : null;
         init;
     }
 
@@ -117,6 +118,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
     public ScheduledWork? Work { get; private set; }
+
+    /// <summary>True while a <see cref="MigrationInvocation"/> runs, with the calls that it makes.</summary>
+    public bool IsMigrating { get; private set; }
 
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
@@ -278,6 +282,21 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         var (grain, path) = Classes.Resolve(Work!.Path);
         Announce(path, Work.Method);
         _calls.Run(new CallbackInvocation(grain, path, Work, sender, invoke));
+    }
+
+    /// <summary>Runs a step of a migration, which must not depend on whose call has happened to reach the grain first.</summary>
+    public void RunWithoutCaller(MigrationInvocation step)
+    {
+        var outer = (Caller, User, Relay, IsMigrating);
+        (Caller, User, Relay, IsMigrating) = (null, null, null, true);
+        try
+        {
+            _calls.Run(step);
+        }
+        finally
+        {
+            (Caller, User, Relay, IsMigrating) = outer;
+        }
     }
 
     /// <summary>

@@ -47,6 +47,9 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>True if the call's writes begin with those that fit the state to new classes.</summary>
     public bool HasReconciled { get; set; }
 
+    /// <summary>True if the call has had to run a grain's migration, within its own limits.</summary>
+    public bool HasMigrated { get; set; }
+
     /// <summary>
     /// Set if a read waits for new events. The replica then holds the reply back until one of these
     /// <see cref="GrainOperation.Topics"/> gets an event. Null if the reply can be sent at once.
@@ -72,7 +75,8 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <exception cref="OperationRejectedException">
     /// The transaction failed. The message ends with the serialized details of the exception.
     /// </exception>
-    public T InTransaction<T>(ClientId? caller, Func<GrainTransaction, T> run)
+    /// <param name="isNested">True within another transaction, which the features will charge for all changes.</param>
+    public T InTransaction<T>(ClientId? caller, Func<GrainTransaction, T> run, bool isNested = false)
     {
         runner.DecodedStates.BeginTransaction();
         runner.SetDeleter(Ordered?.Context.Member); // what an upgrade removes outside a transaction is credited to nobody
@@ -86,7 +90,7 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         try
         {
             var result = run(transaction);
-            foreach (var feature in runner.Features)
+            foreach (var feature in isNested ? [] : runner.Features)
                 feature.Charge(this);
             scope.ThrowIfEscaped();
             return result;
@@ -94,7 +98,11 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
             if (budget.Failure is not null)
+            {
+                Ordered?.MustWait |= HasMigrated; // the call may keep the limits once the scan has migrated the grain
                 GrainMeter.Use(new()); // the budget is used up, but writing the exception takes steps
+            }
+
             throw GrainFailure.ToRejection(failure, suffix: budget.Advice);
         }
         finally

@@ -21,6 +21,7 @@ internal static class GrainFeatures
     public static CallFeature[] ForCalls() =>
         [
             new IndexFeature(),
+            new MigrationFeature(),
             new OutboxFeature(),
             new StreamFeature(),
             new FeedFeature(),
@@ -43,6 +44,7 @@ internal static class GrainFeatures
             new EventEraser(state),
             new HistorySweeper(state),
             new IndexBacklog(state, classes.Indexes),
+            new MigrationBacklog(state, classes),
         ];
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>

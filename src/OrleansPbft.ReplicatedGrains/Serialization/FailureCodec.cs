@@ -100,6 +100,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
                 Token = surrogate.Token,
             },
             "index-not-ready" => new PbftIndexNotReadyException(surrogate.Message),
+            "migration-pending" => new PbftMigrationPendingException(surrogate.Message),
             "faulty-cluster" => new PbftFaultyClusterException(surrogate.Message),
             "events-expired" => new PbftEventsExpiredException(
                 EventPosition.Parse(surrogate.ResumeAfter!),

@@ -65,6 +65,9 @@ internal abstract class MemberSet
 
     public Codec[] FieldCodecs => _codecs.Value;
 
+    /// <summary>The members of a class, or the fields of a grain; null for any other codec.</summary>
+    public static MemberSet? Of(Codec? codec) => (codec as IObjectCodec)?.Members ?? (codec as FieldsCodec)?.Members;
+
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
 

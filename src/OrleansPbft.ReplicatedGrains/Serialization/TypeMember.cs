@@ -50,12 +50,13 @@ internal sealed record TypeMember(FieldInfo Field, string Declared, string Name,
         LevelsOf(type, isForeign)
             .SelectMany(
                 static (owner, level) =>
-                    owner
-                        .GetCustomAttributes<RetiredAttribute>()
-                        .SelectMany<RetiredAttribute, string>(one =>
-                            one.Name is [_, ..] name ? [name, Normalize(name)] : [StoredNameOf(one.Id, level)]
-                        )
+                    owner.GetCustomAttributes<RetiredAttribute>().SelectMany(one => KeysOf(one.Name, one.Id, level))
             );
+
+    /// <summary>Lists the keys under which a member with this name, or else with this id, may be stored.</summary>
+    /// <param name="level">The number of base classes of the class that has declared the member.</param>
+    public static string[] KeysOf(string? name, uint id, int level) =>
+        name is [_, ..] ? [name, Normalize(name)] : [StoredNameOf(id, level)];
 
     /// <summary>Gives a field, its property and its constructor parameter the same name.</summary>
     public static string Normalize(string name)

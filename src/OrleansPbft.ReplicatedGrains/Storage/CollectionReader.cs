@@ -15,9 +15,11 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
     private readonly GrainFacet _facet = FindCollection(grain, query.Collection);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadEntries));
 
+    private GrainRecord Record => field ??= new(transaction.State.FindBytes($"{path}"));
+
     /// <summary>The key prefix of the entries; null if there are none.</summary>
     private string? Prefix =>
-        field ??= new GrainRecord(transaction.State.FindBytes($"{path}")).Find(_facet.Member) is { } header
+        field ??= Record.Find(_facet.Member) is { } header
             ? CollectionHeader.Parse(header).PrefixIn(path, _facet.Name)
             : null;
 
@@ -25,6 +27,7 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
     public EntryPageDocument Read()
     {
         transaction.UseSchema(grain);
+        StateView.RequireMigrated(grain, path, Record);
         var (rows, fitting) = Load();
         List<JsonElement> entries = [];
         var (bytes, maxSteps) = (0, GrainMeter.Current!.Steps + GrainPrices.MaxPageSteps);

@@ -12,6 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class EntryTable(GrainActivation activation, GrainFacet facet) : IGrainStorage
 {
     private const int MaxKeyChars = 1024;
+    private const int MaxPageEntries = 100;
 
     private readonly SortedDictionary<string, TrackedValue> _loaded = new(StringComparer.Ordinal);
     private CollectionHeader? _header;
@@ -64,6 +65,22 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             GrainMeter.Charge(GrainPrices.StepsPerChange);
             State.PutBytes(Prefix + key, stored.Span);
         }
+    }
+
+    /// <summary>Loads a page of entries, so that <see cref="Flush"/> stores them in the form of the current classes.</summary>
+    /// <param name="from">The inclusive lower bound of the keys.</param>
+    /// <returns>The key with which the next page begins; null if there is none.</returns>
+    public string? LoadPage(string from)
+    {
+        var bytes = 0;
+        foreach (var key in KeysIn(from, to: null, isDescending: false))
+        {
+            if (_loaded.Count == MaxPageEntries || bytes >= MigrationCursor.PageBytes)
+                return key;
+            bytes += Find(key)!.Clean.Length;
+        }
+
+        return null;
     }
 
     public void Delete()

@@ -14,6 +14,19 @@ internal sealed class GrainRecord
     /// <summary>The name of the member that has the grain's fields.</summary>
     public const string Fields = "$fields";
 
+    /// <summary>The name of the member that has the <see cref="Version"/>.</summary>
+    public const string VersionMember = "$version";
+
+    /// <summary>The name of the member that has the <see cref="Page"/>.</summary>
+    public const string PageMember = "$page";
+
+    /// <summary>Precedes the name of a state that has never been written, and that only read-only calls may have used.</summary>
+    /// <remarks>The member keeps the state's default for later versions. It does not make the grain exist.</remarks>
+    public const string Default = "$default.";
+
+    /// <summary>Like <see cref="Default"/>, once a call that was saved has used the state.</summary>
+    public const string Used = "$used.";
+
     private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;
 
@@ -46,7 +59,43 @@ internal sealed class GrainRecord
         _hasChanged = false;
     }
 
+    /// <summary>The <see cref="Fields"/> of a class that has none.</summary>
+    public static ReadOnlyMemory<byte> NoFields { get; } = new[] { MessagePackCode.MinFixMap };
+
     public IReadOnlyList<(string Name, ReadOnlyMemory<byte> Bytes)> Members => _members;
+
+    /// <summary>True if the record has a collection, or a state that a call has written or used.</summary>
+    public bool HasStates =>
+        _members.Exists(static member =>
+            member.Name is not (Fields or VersionMember or PageMember)
+            && !member.Name.StartsWith(Default, StringComparison.Ordinal)
+        );
+
+    /// <summary>The number of the last migration that the grain has finished or has never needed; 0 for none.</summary>
+    public int Version
+    {
+        get => Find(VersionMember) is { } bytes ? StoredRecords.Decode<int>(bytes) : 0;
+        set => Set(VersionMember, StoredRecords.Encode(value));
+    }
+
+    /// <summary>How far the grain's next migration has come; null if it has finished no page.</summary>
+    public MigrationCursor? Page
+    {
+        get => Find(PageMember) is { } bytes ? StoredRecords.Decode<MigrationCursor>(bytes) : null;
+        set
+        {
+            if (value is null)
+                Remove(PageMember);
+            else
+                Set(PageMember, StoredRecords.Encode(value));
+        }
+    }
+
+    /// <summary>Removes <see cref="Default"/> or <see cref="Used"/> from the name of a member.</summary>
+    public static string WithoutPrefix(string member) =>
+        member.StartsWith(Default, StringComparison.Ordinal) ? member[Default.Length..]
+        : member.StartsWith(Used, StringComparison.Ordinal) ? member[Used.Length..]
+        : member;
 
     /// <summary>Lists the grains of a class that exist.</summary>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
@@ -63,6 +112,60 @@ internal sealed class GrainRecord
     /// <summary>Gets a member as it is stored; null if there is none.</summary>
     public ReadOnlyMemory<byte>? Find(string name) =>
         IndexOf(name) is >= 0 and var i ? _members[i].Bytes : default(ReadOnlyMemory<byte>?);
+
+    /// <summary>Finds the member that has a state or its default; null if there is none.</summary>
+    public string? MemberOfState(string name)
+    {
+        if (IndexOf(name) >= 0)
+            return name;
+        foreach (var (member, _) in _members)
+        {
+            if (member.EndsWith(name, StringComparison.Ordinal) && WithoutPrefix(member) == name)
+                return member;
+        }
+
+        return null;
+    }
+
+    /// <summary>Gets a state or its default as it is stored; null if there is neither.</summary>
+    public ReadOnlyMemory<byte>? FindState(string name) => MemberOfState(name) is { } member ? Find(member) : null;
+
+    /// <summary>Stores a state under its name, or under a prefix and its name, in place of its earlier member.</summary>
+    public void SetState(string name, ReadOnlyMemory<byte> bytes, string prefix = "")
+    {
+        var member = prefix + name;
+        if (MemberOfState(name) is { } earlier && earlier != member)
+            Remove(earlier);
+        Set(member, bytes);
+    }
+
+    public void RemoveState(string name) => Remove(MemberOfState(name) ?? name);
+
+    public GrainRecord Copy()
+    {
+        var copy = new GrainRecord(stored: null);
+        copy._members.AddRange(_members);
+        return copy;
+    }
+
+    /// <summary>Copies some members of a stored object into the object that a member of this record has.</summary>
+    public void CopyInto(string member, ReadOnlyMemory<byte>? source, string[] keys)
+    {
+        var stored = Find(member)!.Value;
+        if (source is not { Span: not [MessagePackCode.Nil] } || stored.Span is [MessagePackCode.Nil])
+            return;
+        var target = new GrainRecord(stored);
+        foreach (var (key, bytes) in new GrainRecord(source).Members.Where(one => keys.Contains(one.Name)))
+            target.Set(key, bytes);
+        if (target._hasChanged)
+            Set(member, Join(target._members));
+    }
+
+    public void Clear()
+    {
+        _hasChanged |= _members.Count > 0;
+        _members.Clear();
+    }
 
     public void Set(string name, ReadOnlyMemory<byte> bytes)
     {

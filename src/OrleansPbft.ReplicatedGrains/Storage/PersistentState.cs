@@ -1,10 +1,12 @@
-using System.Reflection;
-using System.Runtime.CompilerServices;
 using Orleans.Transactions.Abstractions;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>One state of a grain. It is loaded on first use, and stored after the call if it has changed.</summary>
+/// <remarks>
+/// A grain that exists also stores the default of a state that it has never written. Otherwise a later version could
+/// replace a value that a call has read, or has assigned although it was equal.
+/// </remarks>
 internal class PersistentState<TState>(GrainActivation activation, GrainFacet facet)
     : IPersistentState<TState>,
         IGrainStorage
@@ -37,7 +39,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     public Task WriteStateAsync()
     {
         activation.RequireWriter("write a state");
-        activation.Record.Set(facet.Name, Tracked.Write(new()));
+        activation.Record.SetState(facet.Name, Tracked.Write(new()));
         return Task.CompletedTask;
     }
 
@@ -51,29 +53,23 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     public void Flush(ObjectOwners owners)
     {
         if (_loaded?.WriteIfChanged(owners) is { } bytes)
-            activation.Record.Set(facet.Name, bytes);
+            activation.Record.SetState(facet.Name, bytes);
+        else if (_loaded is not null && !RecordExists)
+            activation.Record.SetState(facet.Name, _loaded.Clean, GrainRecord.Used);
     }
 
     public void Delete()
     {
         _loaded = null;
-        activation.Record.Remove(facet.Name);
+        activation.Record.RemoveState(facet.Name);
     }
 
     private TrackedValue Load()
     {
         var value = new TrackedValue(activation.RequireLoaded(), facet.Codec, facet.Name);
-        return activation.Record.Find(facet.Name) is { } bytes ? value.Load(bytes) : value.LoadDefault(CreateDefault);
-    }
-
-    /// <summary>As in Orleans, a class without a parameterless constructor begins with zeroed fields.</summary>
-    private object? CreateDefault()
-    {
-        if (typeof(TState).GetConstructor(TypeMember.AnyInstance, []) is { } constructor && !typeof(TState).IsAbstract)
-            return constructor.Invoke(BindingFlags.DoNotWrapExceptions, binder: null, [], culture: null);
-        return facet.Codec is IObjectCodec { Type.IsAbstract: false }
-            ? RuntimeHelpers.GetUninitializedObject(typeof(TState))
-            : default(TState);
+        return activation.Record.Find(facet.Name) is { } bytes
+            ? value.Load(bytes)
+            : value.LoadDefault(() => facet.ReadDefault(activation));
     }
 }
 

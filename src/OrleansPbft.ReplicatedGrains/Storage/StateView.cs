@@ -33,6 +33,11 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     private ServiceState? _emptyState; // shared by the probes until a grain's constructor may have written to it
     private long _steps; // of the conversions for one result
 
+    /// <summary>A read runs no migration, and must not show the values from before it.</summary>
+    /// <exception cref="PbftMigrationPendingException">The grain needs a migration.</exception>
+    public static GrainRecord RequireMigrated(GrainClass grain, GrainPath path, GrainRecord record) =>
+        grain.FindMigration(record) is { } migration ? throw MigrationInvocation.Refuse(path, migration) : record;
+
     /// <summary>Converts a grain's record to JSON, with only the count of each collection.</summary>
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte>? stored)
     {
@@ -41,12 +46,12 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         try
         {
-            foreach (var (name, bytes) in new GrainRecord(stored).Members)
+            foreach (var (name, bytes) in RequireMigrated(grain, path, new(stored)).Members)
             {
                 var facet = Array.Find(grain.Facets, candidate => candidate.Member == name);
                 if (facet is { IsCollection: true })
                     members.Add((TypeMember.Escape(facet.Name), Summarize(bytes)));
-                else if (facet is not null || name == GrainRecord.Fields)
+                else if (facet is not null || (name == GrainRecord.Fields && grain.HasFields))
                     members.Add((TypeMember.Escape(name), Convert(new(grain, facet), path, bytes)));
             }
         }

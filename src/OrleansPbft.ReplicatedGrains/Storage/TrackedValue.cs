@@ -13,8 +13,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
 
     public object? Value { get; set; }
 
-    /// <summary>True if <see cref="WriteIfChanged"/> would return bytes.</summary>
-    public bool IsDirty => !Encode(Value).AsSpan().SequenceEqual(_clean.Span);
+    /// <summary>The bytes that were last loaded or written.</summary>
+    public ReadOnlyMemory<byte> Clean => _clean;
 
     /// <summary>A grain can assign another value to a state, but can change an element only in place.</summary>
     private bool CanChange => member is not null || codec.CanChange;
@@ -39,7 +39,7 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
     }
 
     /// <summary>
-    /// Initializes a value that has never been stored. The value counts as unchanged, unless creating it used the time
+    /// Initializes a value that has never been written. The value counts as unchanged, unless creating it used the time
     /// or random values. Such a value must be stored, because the next call would create a different default.
     /// </summary>
     public TrackedValue LoadDefault(Func<object?> create)

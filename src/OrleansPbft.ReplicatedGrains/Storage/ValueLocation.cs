@@ -60,7 +60,8 @@ internal sealed record ValueSource(GrainClass Grain, GrainFacet? Facet)
     /// <summary>The beginning of the keys in the replicated state under which the data is stored.</summary>
     public string Prefix => $"{(Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
 
-    private string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
+    /// <summary>The name of the collection; null for the fields or a state.</summary>
+    public string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
 
     public bool Includes(ValueLocation location) =>
         location.Grain.Name == Grain.Name && location.Collection == Collection;

@@ -111,7 +111,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     /// <summary>
     /// Runs the reminders, one-way calls, stream deliveries and outbox callbacks that are due at <see cref="Time"/>,
-    /// including the work that they make due in turn. After an <see cref="Import"/>, it also fills new indexes.
+    /// including the work that they make due in turn. After an <see cref="Import"/>, it also migrates the grains and fills new indexes.
     /// </summary>
     /// <exception cref="PbftOperationException">
     /// Some of the work failed, in which case the rest has still run. Or work was still due after 100,000 items.

@@ -19,6 +19,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 {
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
+    private readonly Dictionary<GrainFacet, byte[]?> _defaults = new(ReferenceEqualityComparer.Instance);
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
 
@@ -163,7 +164,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
 
         var record = new GrainRecord(State.FindBytes(key));
-        record.Set(member, value);
+        record.Set(record.MemberOfState(member) ?? member, value);
         record.Save(State, key);
     }
 
@@ -213,8 +214,16 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         )
             return "its json must be an object with the grain's $fields, or its states by name.";
         Grains++;
-        if (record.Find(GrainRecord.Fields) is null && classes.Find(path.Name) is { } grain)
-            Missing.Add(grain.Fields.Members.Members, isRead: null);
+        if (classes.Find(path.Name) is { } grain)
+        {
+            if (grain.Version > 0 && record.Find(GrainRecord.VersionMember) is null && !State.Contains(grain.SchemaKey))
+                return $"nothing tells whether it needs the migrations of its class. Give its json \"$version\": {grain.Version} if it has the current form, or the number of its last migration.";
+            if (record.Find(GrainRecord.Fields) is null)
+                Missing.Add(grain.Fields.Members.Members, isRead: null);
+            Complete(grain, record);
+            record.Save(State, $"{path}");
+        }
+
         foreach (var (member, value) in record.Members.Where(static stored => stored.Name.EndsWith('/')))
         {
             var header = CollectionHeader.Parse(value);
@@ -230,6 +239,22 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
 
         return check.FindLoss(path, record, readsEntries: false);
+    }
+
+    /// <summary>Stores what a grain has relied on, if its line lacks that, as those of 1.0.0-rc.3 do.</summary>
+    private void Complete(GrainClass grain, GrainRecord record)
+    {
+        if (!grain.HasFields && record.Find(GrainRecord.Fields) is null)
+            record.Set(GrainRecord.Fields, GrainRecord.NoFields);
+        foreach (
+            var state in grain.Facets.Where(facet => !facet.IsCollection && record.MemberOfState(facet.Name) is null)
+        )
+        {
+            if (!_defaults.TryGetValue(state, out var bytes))
+                bytes = _defaults[state] = DefaultProbe.EncodeDefault(classes, state);
+            if (bytes is not null)
+                record.SetState(state.Name, bytes, GrainRecord.Default);
+        }
     }
 
     private string? FindProblem(StoredStateCheck check, ValueLocation entry, ReadOnlyMemory<byte> bytes)

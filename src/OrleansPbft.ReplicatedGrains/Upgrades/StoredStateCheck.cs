@@ -26,6 +26,8 @@ internal sealed class StoredStateCheck(
     // A quarter of a call's limit is left for the call's own changes and its result.
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
+    private readonly Dictionary<GrainClass, int> _removedMigrations = [];
+
     /// <summary>
     /// If not null, a value that no call could write back is no loss. This list gets its name, and its bytes in the form
     /// of the current classes.
@@ -175,13 +177,14 @@ internal sealed class StoredStateCheck(
     private string? FindLoss(GrainClass grain, GrainPath path, GrainRecord record, bool readsEntries)
     {
         var rewriteBytes = 0;
-        foreach (var (member, bytes) in record.Members)
+        foreach (var (stored, bytes) in record.Members)
         {
+            var member = GrainRecord.WithoutPrefix(stored);
             var (name, facet) = (
                 member.TrimEnd('/'),
                 Array.Find(grain.Facets, candidate => candidate.Member == member)
             );
-            if (grain.RetiredStates.Contains(name))
+            if (member is GrainRecord.VersionMember or GrainRecord.PageMember || grain.RetiredStates.Contains(name))
                 continue;
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
@@ -191,7 +194,27 @@ internal sealed class StoredStateCheck(
                 return $"the entries of '{name}' would not be found. Keep the kind of collection and the type of its keys, and the numbers of an enum in them.";
         }
 
-        return null;
+        return FindMigrationLoss(grain, path, record);
+    }
+
+    /// <summary>Reads the arguments of the migrations that a grain needs. No migration runs.</summary>
+    private string? FindMigrationLoss(GrainClass grain, GrainPath path, GrainRecord record)
+    {
+        if (!_removedMigrations.TryGetValue(grain, out var removed))
+            removed = _removedMigrations[grain] = new SchemaStore(State, Classes).FindRemovedMigration(grain);
+        var version = record.Version;
+        if (version < removed)
+            return $"it still needs the migration {removed}, which is gone. Keep that method until 'pbft grains migration {grain.Name}' shows that all grains are migrated.";
+        try
+        {
+            foreach (var migration in grain.Migrations.Where(migration => migration.Number > version))
+                migration.CheckArguments(transaction, path, record);
+            return null;
+        }
+        catch (OperationRejectedException unreadable)
+        {
+            return $"{unreadable.Message.TrimEnd('.')}. See 'pbft docs migrations'.";
+        }
     }
 
     private bool FindsAll(GrainFacet facet, GrainPath path, CollectionHeader header)

@@ -89,7 +89,8 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         return
             details is not null
             && GrainClient.ToException(ExecutionStatus.Rejected, message, details)
-                is PbftIndexNotReadyException notReady
+                is (PbftIndexNotReadyException or PbftMigrationPendingException)
+                    and var notReady
             ? notReady
             : new BadHttpRequestException(message, refusal);
     }

@@ -30,11 +30,18 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         if (!new ChangeFeed(transaction.State, transaction.Classes).HasFollowedClasses)
             _ = transaction.Ordered;
         foreach (var grain in sources.Select(static source => source.Grain).Distinct())
+        {
             new SchemaStore(transaction.State, transaction.Classes).Record(
                 new(grain),
                 transaction.Call!,
                 hasWritten: false
             );
+            if (new MigrationStore(transaction.State, grain).IsMigrating)
+                throw new PbftMigrationPendingException(
+                    $"The grains of {grain.Name} are being migrated. Their changes can be read again when that has ended."
+                );
+        }
+
         var isForeign = seen is { } position && _log.FindRefusal(key: null, position) is { IsForeign: true };
         return new(_log.Latest, isForeign ? null : read(this));
     }
@@ -138,8 +145,19 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         if (Locate(key) is not { } location)
             return default;
         var member = Open(location, stored) is { } record ? record.Find(source.Member) : stored;
-        return member is { } bytes ? _view.ToFeedCached(source, location, bytes) : default;
+        return member is { } bytes ? Refuse(source, location) ?? _view.ToFeedCached(source, location, bytes) : default;
     }
+
+    /// <summary>Returns the problem of all values of a grain whose migration has failed; null for other grains.</summary>
+    private FeedValue? Refuse(ValueSource source, ValueLocation location) =>
+        source.Grain.Version > 0
+        && new MigrationStore(transaction.State, source.Grain).FindFailure(location.Grain.Key)
+            is { Migration: > 0 } failure
+            ? new(
+                Bytes: null,
+                $"The grain's migration {failure.Migration} has failed. See 'pbft grains migration {source.Grain.Name}'."
+            )
+            : null;
 
     /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
     private ValueLocation? Locate(string key)
@@ -185,7 +203,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
             // fail every page that includes the grain.
             var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
-            var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
+            var value = Refuse(source, location) ?? (mayFit ? _view.ToFeed(source, location.Grain, member) : default);
             if (value.Problem is not null)
                 writer.Write(value.Problem);
             else if (value.Bytes is { } bytes && bytes.Length <= room)

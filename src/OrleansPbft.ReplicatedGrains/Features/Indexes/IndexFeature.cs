@@ -15,6 +15,8 @@ internal sealed class IndexFeature : CallFeature
     /// <inheritdoc cref="GrainIndex.TermOf" path="/exception"/>
     public override void OnSaved(GrainActivation grain, Invocation call)
     {
+        if (grain.Migration is not null)
+            return;
         var transaction = grain.Transaction;
         var defaults = transaction.EnvironmentDefaults;
         foreach (var index in grain.Class.Indexes)
@@ -30,6 +32,12 @@ internal sealed class IndexFeature : CallFeature
             var store = transaction.Classes.Indexes.Open(transaction.State, index);
             store?.Set(grain.Path.Key, term); // null only in a read, which stores nothing
         }
+    }
+
+    public override void OnMigrationFailed(GrainTransaction transaction, GrainClass grain, string key)
+    {
+        foreach (var index in grain.Indexes)
+            transaction.Classes.Indexes.Open(transaction.State, index)!.Set(key, IndexStore.Failed);
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>

@@ -1,14 +1,9 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The next slice of the fill of an index. Each slice schedules its successor.</summary>
+/// <summary>The scan that fills an index.</summary>
 /// <remarks>Calls maintain the index from its beginning, so the fill needs to visit each older grain only once.</remarks>
-/// <param name="Key">The inclusive lower bound of the keys that are left.</param>
 /// <param name="Name">The name of the index.</param>
 /// <param name="Prefix">The prefix of the index's rows.</param>
-/// <param name="Last">The largest key when the index began, so that new grains at the end do not prolong the fill.</param>
-/// <param name="Suspects">
-/// How many of the next grains get a slice of their own, because the replicas did not agree on a slice with them.
-/// </param>
 internal sealed record IndexFill(
     string Grain,
     string Key,
@@ -17,32 +12,14 @@ internal sealed record IndexFill(
     string Prefix,
     string Last,
     int Suspects = 0
-) : ScheduledWork(Grain, Key, Name, Due)
+) : GrainScan(Grain, Key, Name, Due, Prefix, Last, Suspects)
 {
     /// <summary>The discriminator of this kind of work in its stored form.</summary>
     public const string Kind = "fill";
 
-    public const int MaxSliceGrains = 100;
-
-    /// <summary>After so many, which take four minutes, a grain that hangs or is not deterministic counts as unindexed.</summary>
-    public const int MaxPostponements = 8;
-
     private const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
 
-    private static readonly TimeSpan Pause = TimeSpan.FromSeconds(10);
-
-    public override string SortKey => Prefix;
-
     public override string Describe() => "fill of the index";
-
-    public override ScheduledWork AfterFailure(Instant now, string error) =>
-        Delay(now, Pause) with
-        {
-            Postponements = 0,
-        };
-
-    /// <remarks>A fill ends by itself if its class or its index is gone.</remarks>
-    public override string? FindLoss(StoredStateCheck check) => null;
 
     public override void Run(GrainTransaction transaction)
     {
@@ -82,11 +59,8 @@ internal sealed record IndexFill(
                 Scanned = status.Scanned + terms.Count,
             }
         );
-        var suspects = Postponements > 0 ? MaxSliceGrains : Math.Max(0, Suspects - 1);
         if (next is not null)
-            new Reminders(state).Add(
-                new IndexFill(Grain, next, Name, transaction.Timestamp.Microseconds, Prefix, Last, suspects)
-            );
+            new Reminders(state).Add(ContinueAt(next, transaction.Timestamp));
     }
 
     /// <param name="maxChars">The slice ends when its terms and keys have so many characters.</param>
@@ -99,11 +73,11 @@ internal sealed record IndexFill(
     )
     {
         List<(string Key, string? Term)> terms = [];
-        var maxGrains = Postponements > 0 || Suspects > 0 ? 1 : MaxSliceGrains;
+        var isMigrating = new MigrationStore(transaction.State, store.Index.Grain).IsMigrating;
         var chars = 0;
         foreach (var key in transaction.State.Keys($"{Grain}/", Key, Last + '\0'))
         {
-            if (terms.Count == maxGrains || probe.Steps > GrainPrices.MaxPageSteps || chars > maxChars)
+            if (terms.Count == MaxGrains || probe.Steps > GrainPrices.MaxPageSteps || chars > maxChars)
                 return (terms, key);
 
             var term = store.FindTerm(key) ?? (Postponements >= MaxPostponements ? IndexStore.Failed : null);
@@ -111,6 +85,8 @@ internal sealed record IndexFill(
             {
                 transaction.Announce(new(Grain, key), Name);
                 term = probe.TermOf(store.Index, key);
+                if (isMigrating && probe.IsUnmigrated)
+                    term = null; // the migration will list the grain, or count it as unindexed
             }
 
             terms.Add((key, term));

@@ -12,6 +12,9 @@ internal sealed class IndexProbe(GrainTransaction outer)
     /// <summary>The grain and the reason of the last <see cref="IndexStore.Failed"/>. Only for logs.</summary>
     public (string Key, Exception Reason)? Failure { get; private set; }
 
+    /// <summary>True if the last grain had no term because it needs a migration.</summary>
+    public bool IsUnmigrated { get; private set; }
+
     /// <returns>The term; null if the grain is not to be listed; or <see cref="IndexStore.Failed"/>.</returns>
     public string? TermOf(GrainIndex index, string key)
     {
@@ -34,6 +37,7 @@ internal sealed class IndexProbe(GrainTransaction outer)
 
     private (string? Term, bool MayVary) Run(GrainIndex index, string key, int number)
     {
+        IsUnmigrated = false;
         var budget = new CallBudget();
         var savepoint = outer.State.Save();
         using var scope = ExecutionScope.Enter();
@@ -41,7 +45,8 @@ internal sealed class IndexProbe(GrainTransaction outer)
         try
         {
             var grain = new GrainActivation(probe, index.Grain, new(index.Grain.Name, key));
-            var term = index.TermOf(grain);
+            IsUnmigrated = grain.Migration is not null;
+            var term = IsUnmigrated ? IndexStore.Failed : index.TermOf(grain);
             scope.ThrowIfEscaped();
             return (term, probe.EnvironmentReads > 0 || grain.HasUsedCall);
         }

@@ -51,8 +51,18 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
     /// <returns>Null in a read before the first outcome of this version.</returns>
     private IndexStore? Open(GrainIndex index) => transaction.Classes.Indexes.Open(transaction.State, index);
 
-    private IndexStatus StatusOf(GrainIndex index) =>
-        Open(index)?.Status ?? IndexStore.InitialStatus(transaction.State, index);
+    /// <remarks>A migration may change any indexed value, so the index is as incomplete as during a fill.</remarks>
+    private IndexStatus StatusOf(GrainIndex index)
+    {
+        var status = Open(index)?.Status ?? IndexStore.InitialStatus(transaction.State, index);
+        return new MigrationStore(transaction.State, grain) is { IsMigrating: true } migrations
+            ? status with
+            {
+                State = IndexState.Filling,
+                Scanned = migrations.Progress.Scanned,
+            }
+            : status;
+    }
 
     private bool MayQuery(GrainIndex index, string? owner) =>
         reader is null || index.AllowsQuery(transaction.CallerInfo, owner);

@@ -16,7 +16,7 @@ internal sealed class OwnerFeature : CallFeature
 
     public override void OnSaved(GrainActivation grain, Invocation call)
     {
-        if (!grain.Class.NamesOwners)
+        if (!grain.Class.NamesOwners || grain.Migration is not null)
             return;
         var store = grain.Transaction.Owners;
         GrainMeter.Charge(GrainPrices.StepsPerLookup + grain.Path.Key.Length);

@@ -18,6 +18,8 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
     /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
     private const string Computed = "computed";
 
+    private const string DigestPrefix = "sha256:";
+
     private const int Probes = 8;
     private const int MaxJsonBytes = 1024;
     private const long MicrosecondsBetweenProbes = 234_567_891_234_567; // changes each part of a date and a time
@@ -26,6 +28,32 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 
     /// <summary>False if an object that lacks the member cannot be read.</summary>
     public bool Exists => owner is FieldsCodec || MemberDefaults.Of(owner.Type)?.Has(member) == true;
+
+    /// <summary>True if a recorded default is JSON, and not its digest or one of the constants above.</summary>
+    public static bool IsValue(string? recorded) =>
+        recorded is not (null or Unknown or Computed) && !recorded.StartsWith(DigestPrefix, StringComparison.Ordinal);
+
+    /// <summary>Encodes the default of a state; null if it depends on the call, or its constructor fails.</summary>
+    public static byte[]? EncodeDefault(GrainClasses classes, GrainFacet state)
+    {
+        using var scope = ExecutionScope.Enter();
+        using var probe = Begin(classes, new(new OrderedStore()), number: 1, new());
+        try
+        {
+            var bytes = ValueWriter.Encode(
+                state.Codec,
+                GrainFacet.CreateDefault(state.Codec),
+                ValueUse.State,
+                state.Name
+            );
+            return probe.EnvironmentReads == 0 ? bytes : null;
+        }
+        // No call can have relied on such a default, and the first one that uses the state reports the failure.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return null;
+        }
+    }
 
     /// <summary>Begins a made-up call, whose time, caller and random numbers follow from its number.</summary>
     public static GrainTransaction Begin(GrainClasses classes, ServiceState state, int number, CallBudget budget)
@@ -82,7 +110,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         try
         {
             var json = StoredForm.ToJson(ValueWriter.Encode(codec, getValue(probe), ValueUse.State, member.Name));
-            return json.Length <= MaxJsonBytes ? Encoding.UTF8.GetString(json) : $"sha256:{Digest.Of(json).ToHex()}";
+            return json.Length <= MaxJsonBytes ? Encoding.UTF8.GetString(json) : DigestPrefix + Digest.Of(json).ToHex();
         }
         // If the constructor fails for a real value too, reading that value reports it.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))

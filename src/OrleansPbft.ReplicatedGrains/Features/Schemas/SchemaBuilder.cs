@@ -125,6 +125,10 @@ internal sealed class SchemaBuilder
                 .Methods.SelectMany(static entry => DescribeTuples(entry.Method.Name, entry.Method))
                 .DistinctBy(static line => line.Key),
             .. Retire(_grain.RetiredStates),
+            .. _grain.Migrations.Select(static migration => new SchemaLine(SchemaKind.Migration, $"{migration.Number}")
+            {
+                Name = migration.Name,
+            }),
         ];
         for (var i = 0; i < _names.Count; i++)
         {
@@ -208,7 +212,7 @@ internal sealed class SchemaBuilder
 
     private SchemaLine DescribeClass(Codec codec, string key)
     {
-        var members = (codec as IObjectCodec)?.Members ?? ((FieldsCodec)codec).Members;
+        var members = MemberSet.Of(codec)!;
         string[] bases =
         [
             .. GrainClass

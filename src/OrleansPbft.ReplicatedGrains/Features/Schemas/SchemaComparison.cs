@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Values of all earlier versions may still be stored. So the new schema inherits what they rely on: the former keys of
 /// members, and the defaults of the members that they lack.
 /// </remarks>
-internal sealed class SchemaComparison
+internal sealed partial class SchemaComparison
 {
     private readonly GrainClasses _classes;
     private readonly GrainClass _grain;
@@ -126,6 +126,19 @@ internal sealed class SchemaComparison
             else if (old.Kind == SchemaKind.Tuple && Schema.Find(old.Kind, old.Key) is { } now)
                 CompareTuples(old, now, place.Step($".{old.Key}") with { Root = old.Kind });
         }
+
+        CompareMigrations(place);
+        // The grains that exist lack a new state, so all its members are like those that an upgrade has added.
+        foreach (
+            var state in Schema.All(SchemaKind.State).Where(state => _recorded.Find(state.Kind, state.Key) is null)
+        )
+        {
+            foreach (var member in Schema.FindType(state.Type!)?.All(SchemaKind.Member) ?? [])
+            {
+                if (member.Source is DefaultProbe { Exists: true })
+                    CompareDefault(old: null, member, place.Step($".{state.Key}").Of(member));
+            }
+        }
     }
 
     private void CompareFacet(SchemaLine old, Place place)
@@ -135,12 +148,17 @@ internal sealed class SchemaComparison
         {
             if (!Retires(Schema, old.Key))
                 Risk(place, $"is gone. Keep it, or discard its values with [RetiredState(\"{old.Key}\")].");
+            else
+                Remember(old, Schema);
         }
         else if (old.Kind == SchemaKind.Retired)
-            Conflict(
-                place,
-                $"was retired, and would get the discarded values. Keep [RetiredState(\"{old.Key}\")], and choose another name."
-            );
+        {
+            if (!IsReturn(old, now))
+                Conflict(
+                    place,
+                    $"was retired, and would get the discarded values. Keep [RetiredState(\"{old.Key}\")], and choose another name. Or bring it back with its old parameter and type."
+                );
+        }
         else if (FindMoved(old, now, facets) is { } moved)
             Conflict(
                 place,
@@ -274,17 +292,8 @@ internal sealed class SchemaComparison
                 );
         }
 
-        foreach (var key in old.All(SchemaKind.Retired).Select(static retired => retired.Key))
-        {
-            if (FindReader(now, key) is { } heir)
-                Conflict(
-                    place.Of(heir),
-                    $"would get the discarded values of '{key}'. Keep {RetirementOf(key)}, and give the member another name and id."
-                );
-            else if (!Retires(now, key))
-                Risk(place, $"no longer retires '{key}'. Keep {RetirementOf(key)} on its class.");
-        }
-
+        foreach (var retired in old.All(SchemaKind.Retired))
+            CompareRetired(retired, old, now, place);
         foreach (var member in now.All(SchemaKind.Member))
             CompareDefault(predecessors.GetValueOrDefault(member), member, place.Of(member));
         if (
@@ -342,6 +351,8 @@ internal sealed class SchemaComparison
 
         if (reader is not null)
             CompareDeclared(member, reader, place);
+        else if (Retires(now, member.Key))
+            Remember(member, now);
         return reader;
     }
 

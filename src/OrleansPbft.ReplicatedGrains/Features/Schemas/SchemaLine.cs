@@ -12,7 +12,18 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
 {
     private const int Indent = 2;
 
-    private static readonly string[] Order = ["name", "json", "type", "names", "base", "number", "as", "default"];
+    private static readonly string[] Order =
+    [
+        "name",
+        "json",
+        "type",
+        "names",
+        "base",
+        "number",
+        "as",
+        "default",
+        "shape",
+    ];
 
     private static readonly Dictionary<string, SchemaKind> Kinds = Enum.GetValues<SchemaKind>()
         .ToDictionary(WordOf, StringComparer.Ordinal);
@@ -83,6 +94,13 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
     {
         get => Get("default");
         set => _properties["default"] = value;
+    }
+
+    /// <summary>For a retired member or state, a digest of its type, by which it can be recognized if it returns.</summary>
+    public string? Shape
+    {
+        get => Get("shape");
+        init => _properties["shape"] = value;
     }
 
     /// <summary>An enum's type, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>

@@ -19,6 +19,12 @@ internal sealed record SchemaUpdate(
     IReadOnlyList<EnumChange> Enums
 )
 {
+    /// <summary>The lines of <see cref="After"/>; null if the row is malformed.</summary>
+    public SchemaLine? Schema { get; init; }
+
+    /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
+    public int RemovedMigration { get; init; }
+
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
 }
 
@@ -42,6 +48,20 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 
     /// <summary>True if a class has a <see cref="SchemaComparison.BlockingConflict"/>.</summary>
     public bool IsBlocked(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).BlockingConflict is not null;
+
+    /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
+    public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
+
+    /// <summary>Finds what the schema remembers of a retired member: its former keys, and its default.</summary>
+    /// <param name="name">The state whose class has retired the member; null for the grain's fields.</param>
+    public SchemaLine? FindRetired(GrainClass grain, string? name, string key)
+    {
+        var schema = GetUpdate(new(grain), RowOf(grain)).Schema;
+        var owner = name is null
+            ? schema?.Find(SchemaKind.Fields, GrainRecord.Fields)
+            : schema?.Find(SchemaKind.State, name);
+        return schema?.FindType(owner?.Type ?? "")?.Find(SchemaKind.Retired, key);
+    }
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
@@ -195,7 +215,11 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                 comparison.Conflicts,
                 comparison.BlockingConflict,
                 comparison.Enums
-            );
+            )
+            {
+                Schema = schema,
+                RemovedMigration = comparison.RemovedMigration,
+            };
         }
         catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
         {

@@ -1,0 +1,59 @@
+using OrleansPbft.Client;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Begins the <see cref="MigrationScan"/> after an upgrade, and reports its progress (ADR 0090).</summary>
+internal sealed class MigrationFeature : CallFeature
+{
+    private const int MaxListedFailures = 20;
+
+    public override RowKind[] Rows =>
+        [new(MigrationStore.ProgressPrefix, OnImport.Rebuild), new(MigrationStore.FailurePrefix, OnImport.Rebuild)];
+
+    public override void Reconcile(RunningCall call) => MigrationStore.Update(call.State, call.Classes, call.Ordered!);
+
+    /// <remarks>A call may finish a migration that has failed in the scan. Only the scan purges entries.</remarks>
+    public override void OnSaved(GrainActivation grain, Invocation call)
+    {
+        if (call is not MigrationInvocation step || grain.Migration is not null)
+            return;
+        var store = new MigrationStore(grain.Transaction.State, grain.Class);
+        if (store.FindFailure(grain.Path.Key) is not null)
+            store.SetFailure(
+                grain.Transaction.Call!,
+                grain.Path.Key,
+                step.NextEntry is null ? null : new(0, "The scan has not purged the entries of its collections yet.")
+            );
+    }
+
+    public override byte[]? TryAnswer(BuiltInCall call) =>
+        call.Name == nameof(GrainCall.GetMigrationStatus) ? ServiceJson.Encode(GetStatus(call)) : null;
+
+    /// <summary>Leaves out a scan, because the new cluster scans all grains again.</summary>
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
+        kind.Prefix == Reminders.ByTime && GrainImport.IsOfType(value, MigrationScan.Kind);
+
+    /// <remarks>The message of a migration's exception may show the grain's state.</remarks>
+    private static MigrationStatus GetStatus(BuiltInCall call)
+    {
+        var (grain, state) = (call.RequireReadable(GrainData.Keys), call.Transaction.State);
+        var progress = new MigrationStore(state, grain).Progress;
+        var keys = KeyPages.List(state, progress.Failures, call.Argument<string?>(1), MaxListedFailures);
+        var showsErrors =
+            call.Transaction.Caller is null
+            || grain.AllowsRead(GrainData.State, call.Transaction.CallerInfo, isOwner: false);
+        return new(
+            grain.Version,
+            progress.IsScanning,
+            progress.Scanned,
+            progress.Failed,
+            [
+                .. from key in keys.Keys
+                let failure = state.Get<MigrationFailure>(progress.Failures + key)
+                select new FailedMigration(key, failure.Migration, showsErrors ? failure.Error : null),
+            ],
+            keys.Next
+        );
+    }
+}

@@ -1,0 +1,154 @@
+using System.Globalization;
+using System.Runtime.CompilerServices;
+using System.Text;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>How far the grains of one class are migrated and purged. A class that needs neither has no rows.</summary>
+internal sealed class MigrationStore(ServiceState state, GrainClass grain)
+{
+    public const string ProgressPrefix = "~migrations/";
+    public const string FailurePrefix = "~migration/";
+
+    private static readonly ConditionalWeakTable<GrainClass, MigrationTarget> Targets = [];
+
+    public GrainClass Class => grain;
+
+    /// <summary>True after an upgrade or an import, until <see cref="Update"/>.</summary>
+    public bool IsOutdated => IsNeeded && Stored?.Target != Target;
+
+    /// <summary>The progress, also in a read before the first outcome of this version.</summary>
+    public MigrationProgress Progress => Advance(Stored);
+
+    /// <summary>True while grains that have not failed may still need a migration.</summary>
+    public bool IsMigrating => grain.Version > 0 && Progress.IsMigrating;
+
+    private bool IsNeeded => grain.Version > 0 || grain.Retirements is not [];
+
+    private MigrationProgress? Stored => state.Get<MigrationProgress>(ProgressPrefix + grain.Name);
+
+    private MigrationTarget Target => Targets.GetValue(grain, Describe);
+
+    /// <summary>Begins the scans that new classes need, and deletes the rows of classes that need none. No grain runs.</summary>
+    public static void Update(ServiceState state, GrainClasses classes, GrainOperation operation)
+    {
+        MigrationStore[] needed =
+        [
+            .. classes.All.Select(grain => new MigrationStore(state, grain)).Where(static store => store.IsNeeded),
+        ];
+        foreach (
+            var name in state.Keys(ProgressPrefix).Except(needed.Select(static store => store.Class.Name)).ToArray()
+        )
+        {
+            if (state.Get<MigrationProgress>(ProgressPrefix + name) is { Failed: > 0 } gone)
+                state.DeletePrefix(gone.Failures);
+            state.Delete(ProgressPrefix + name);
+        }
+
+        foreach (var store in needed.Where(static store => store.IsOutdated))
+            store.Begin(operation);
+    }
+
+    public void Save(MigrationProgress progress) => state.Put(ProgressPrefix + grain.Name, progress);
+
+    /// <summary>Finds why the scan has last failed for a grain; null if it has not.</summary>
+    public MigrationFailure? FindFailure(string key) =>
+        IsNeeded && Stored is { Failed: > 0 } progress ? state.Get<MigrationFailure>(progress.Failures + key) : null;
+
+    /// <summary>Records a grain's failure, or with null that it has succeeded since.</summary>
+    public void SetFailure(RunningCall call, string key, MigrationFailure? failure)
+    {
+        var earlier = FindFailure(key);
+        if (earlier == failure)
+            return;
+        var progress = Stored!;
+        if (failure is null)
+            state.Delete(progress.Failures + key);
+        else
+            state.Put(progress.Failures + key, failure);
+        progress = progress with { Failed = progress.Failed + (earlier is null ? 1 : 0) - (failure is null ? 1 : 0) };
+        Save(progress);
+        if (progress.Failed == 0)
+            Invalidate(call);
+    }
+
+    /// <summary>Makes projections read all grains again, because values are refused, or no longer, without a change of their rows.</summary>
+    public void Invalidate(RunningCall call)
+    {
+        string[] members = [GrainRecord.Fields, .. grain.Facets.Select(static facet => facet.Member)];
+        foreach (var feature in call.Runner.Features)
+            feature.OnSchemaChanged(call, grain, members);
+    }
+
+    private static MigrationTarget Describe(GrainClass grain)
+    {
+        return GrainMeter.Paused(() =>
+            new MigrationTarget(
+                grain.Version,
+                Hash(grain.Retirements.Select(static retired => retired.Path)),
+                Hash(grain.Migrations.Select(migration => $"{new GetterCode(grain, migration.Method)}"))
+            )
+        );
+
+        static string Hash(IEnumerable<string> lines) =>
+            Digest.Of(Encoding.UTF8.GetBytes(string.Join('\n', lines))).ToHex()[..16];
+    }
+
+    /// <summary>Returns the progress with which the current class begins.</summary>
+    private MigrationProgress Advance(MigrationProgress? stored)
+    {
+        if (stored?.Target == Target)
+            return stored;
+        var fresh = string.Create(CultureInfo.InvariantCulture, $"{FailurePrefix}{state.Revision + 1}/");
+        // Only the code has changed, so only the failures are worth another attempt.
+        if (stored is not null && stored.Target with { Code = Target.Code } == Target)
+            return stored with { Target = Target, Scan = stored.IsScanning ? stored.Scan : fresh };
+        var isScanning = IsNeeded && state.Keys($"{grain.Name}/").Any();
+        return new(
+            Target,
+            Scan: fresh,
+            stored?.Failures ?? fresh,
+            isScanning,
+            IsMigrating: isScanning && (stored is null || stored.IsMigrating || stored.Target.Version < grain.Version),
+            Scanned: 0,
+            stored?.Failed ?? 0
+        );
+    }
+
+    private void Begin(GrainOperation operation)
+    {
+        var stored = Stored;
+        var progress = Advance(stored);
+        Save(progress);
+        if (progress.Scan == stored?.Scan || (!progress.IsScanning && progress.Failed == 0))
+            return;
+        var last = state.Keys($"{grain.Name}/", isDescending: true).FirstOrDefault("");
+        var now = operation.Context.Timestamp.Microseconds;
+        new Reminders(state).Add(new MigrationScan(grain.Name, Key: "", MigrationScan.Kind, now, progress.Scan, last));
+        operation.Effects |= OperationEffects.Scheduled;
+    }
+}
+
+/// <summary>What a class asks of its stored grains.</summary>
+/// <param name="Retirements">A digest of <see cref="GrainClass.Retirements"/>.</param>
+/// <param name="Code">A digest of the code of the migrations.</param>
+internal sealed record MigrationTarget(int Version, string Retirements, string Code);
+
+/// <param name="Scan">The <see cref="GrainScan.Prefix"/> of the scan that counts.</param>
+/// <param name="Failures">The prefix of the rows of failed grains. No class has had it, because deleted rows may still be hidden.</param>
+/// <param name="IsScanning">True until the scan has visited each grain. Its later passes visit only the failed ones.</param>
+/// <param name="IsMigrating">Like <paramref name="IsScanning"/>, but false for a scan that only purges.</param>
+internal sealed record MigrationProgress(
+    MigrationTarget Target,
+    string Scan,
+    string Failures,
+    bool IsScanning,
+    bool IsMigrating,
+    long Scanned,
+    long Failed
+);
+
+/// <param name="Migration">The migration's number; 0 if the purge has failed.</param>
+internal sealed record MigrationFailure(int Migration, string Error);

@@ -1,0 +1,101 @@
+using System.Globalization;
+using System.Text;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+// What a class has retired, and its migrations.
+internal sealed partial class SchemaComparison
+{
+    /// <summary>The highest migration that the recorded class had and this one lacks; 0 for none. No grain may still need it.</summary>
+    public int RemovedMigration { get; private set; }
+
+    private static int NumberOf(SchemaLine migration) =>
+        int.TryParse(migration.Key, CultureInfo.InvariantCulture, out var number)
+            ? number
+            : throw new InvalidDataException($"The migration '{migration.Key}' has no number.");
+
+    /// <summary>Digests the type of a member, a state or a collection, with all the definitions that it leads to.</summary>
+    private static string ShapeOf(SchemaLine schema, SchemaLine line)
+    {
+        var text = schema.PrintWithTypes(new(line.Kind, "") { Type = line.Type, TupleNames = line.TupleNames });
+        return Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
+    }
+
+    /// <summary>A grain stores only the number of its last migration, so each number must keep its meaning.</summary>
+    private void CompareMigrations(Place grain)
+    {
+        var highest = _recorded.All(SchemaKind.Migration).Select(NumberOf).DefaultIfEmpty().Max();
+        foreach (var now in Schema.All(SchemaKind.Migration).ToArray())
+        {
+            var place = grain.Step($"'s migration {now.Key} ({now.Name})");
+            var old = _recorded.Find(now.Kind, now.Key);
+            if (
+                FindMoved(now, old, _recorded.All(now.Kind)) is { } former
+                && Schema.Find(now.Kind, former.Key)?.Name != now.Name
+            )
+                Conflict(
+                    place,
+                    $"had the number {former.Key}, so grains would run it twice or never. Keep that number."
+                );
+            else if (NumberOf(now) <= highest && (old is null || old.Name == old.Key))
+                Conflict(place, $"would not run for some grains. Give it a number above {highest}.");
+        }
+
+        foreach (var old in _recorded.All(SchemaKind.Migration).Where(old => Schema.Find(old.Kind, old.Key) is null))
+        {
+            Insert(Schema, new(old.Kind, old.Key)); // without a name, it reserves the number
+            if (old.Name != old.Key)
+                RemovedMigration = Math.Max(RemovedMigration, NumberOf(old));
+        }
+    }
+
+    private void CompareRetired(SchemaLine retired, SchemaLine old, SchemaLine now, Place place)
+    {
+        var key = retired.Key;
+        if (FindReader(now, key) is not { } heir)
+        {
+            if (Retires(now, key))
+                Remember(retired, now);
+            // [Retired("_name")] also retires "name". Only the key that was in use matters.
+            else if (FindReader(now, TypeMember.Normalize(key is "" ? "_" : key)) is null)
+                Risk(place, $"no longer retires '{key}'. Keep {RetirementOf(key)} on its class.");
+            return;
+        }
+
+        var former = old.All(SchemaKind.Retired)
+            .FirstOrDefault(line =>
+                line == retired ? line.Shape is not null : line.Find(SchemaKind.Was, key) is not null
+            );
+        if (former is null || FindReader(now, former.Key) != heir || !IsReturn(former, heir))
+        {
+            Conflict(
+                place.Of(heir),
+                $"would get the discarded values of '{key}'. Keep {RetirementOf(key)}, and give the member another name and id. Or bring the old member back, with its name and type."
+            );
+            return;
+        }
+
+        if (key != heir.Key && heir.Find(SchemaKind.Was, key) is null)
+            Insert(heir, new(SchemaKind.Was, key));
+        if (former == retired)
+            CompareDefault(former, heir, place.Of(heir));
+    }
+
+    private bool IsReturn(SchemaLine retired, SchemaLine now) =>
+        retired.Name == now.Name && retired.Shape == ShapeOf(Schema, now);
+
+    /// <summary>Keeps what a migration needs to read a retired member, and what the member needs to return.</summary>
+    /// <param name="old">The recorded member or state, or the line that has retired it already.</param>
+    private void Remember(SchemaLine old, SchemaLine owner) =>
+        owner.Children[owner.Children.IndexOf(owner.Find(SchemaKind.Retired, old.Key)!)] = new(
+            SchemaKind.Retired,
+            old.Key
+        )
+        {
+            Name = old.Name,
+            Default = old.Default,
+            Shape = old.Kind == SchemaKind.Retired ? old.Shape : ShapeOf(_recorded, old),
+            Children = [.. old.Children],
+        };
+}
