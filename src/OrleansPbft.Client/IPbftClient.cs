@@ -16,6 +16,9 @@ public interface IPbftClient
     /// <summary>The clock by which <see cref="CallRetry"/> waits. Ask the <see cref="Signer"/>.</summary>
     internal TimeProvider Time => TimeProvider.System;
 
+    /// <summary>The types that this client must not send. Ask the <see cref="Signer"/>.</summary>
+    internal SkippedMembers Skipped => SkippedMembers.Of(this);
+
     /// <summary>True if <see cref="QueryAsync"/> has its reads ordered, so that they get receipts.</summary>
     internal bool OrdersReads => false;
 

@@ -66,6 +66,11 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         follower.Add(Enter);
     }
 
+    /// <summary>A host replaces this with the instance that all its routes share.</summary>
+    internal SkippedMembers Skipped { get; set; } = new();
+
+    SkippedMembers IPbftClient.Skipped => Skipped;
+
     /// <summary>Creates a client. In a web server or a silo, call <c>AddPbftClient</c> with the same options.</summary>
     /// <remarks>
     /// With a <see cref="PbftClientOptions.Folder"/> or a <see cref="PbftClientOptions.Cluster"/>, nobody is contacted
@@ -498,6 +503,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>A view of the client that addresses every operation to the service with the given index.</summary>
     private sealed class OfService(PbftClient client, int service) : IPbftClient
     {
+        SkippedMembers IPbftClient.Skipped => client.Skipped;
+
         public IPbftClient For(string service) => client.For(service);
 
         Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>

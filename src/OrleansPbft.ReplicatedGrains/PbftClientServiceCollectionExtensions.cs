@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft;
@@ -56,6 +57,7 @@ public static class PbftClientServiceCollectionExtensions
         if (configure is not null)
             services.Configure(configure);
         OrleansClientSockets.AddTo(services);
+        services.TryAddSingleton<SkippedMembers>();
         services.AddOptions().AddSingleton(LoadTarget).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
         services.AddSingleton(static provider => CreateClient(provider, isInClientGrain: false));
         services.AddHealthChecks().AddCheck<ClientHealthCheck>("pbft-client", failureStatus: null, tags: ["ready"]);
@@ -70,7 +72,9 @@ public static class PbftClientServiceCollectionExtensions
             IsInClientGrain = isInClientGrain,
             CallIds = host.GetService<ICallIdGuard>(),
         };
-        return host.GetRequiredService<EpochFollower>().CreateClient(target.Key, options);
+        var client = host.GetRequiredService<EpochFollower>().CreateClient(target.Key, options);
+        client.Skipped = host.GetRequiredService<SkippedMembers>();
+        return client;
     }
 
     private static ClusterTarget LoadTarget(IServiceProvider host)

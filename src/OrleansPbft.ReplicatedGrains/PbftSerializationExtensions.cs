@@ -1,8 +1,10 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
 using Orleans.GrainReferences;
 using Orleans.Serialization;
 using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Serializers;
+using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 
@@ -28,6 +30,7 @@ public static class PbftSerializationExtensions
         if (services.Any(static service => service.ServiceType == typeof(OrleansReferences)))
             return services;
         services.AddSingleton<OrleansReferences>();
+        services.TryAddSingleton<SkippedMembers>();
         OrleansClientSockets.AddTo(services);
 
         // Orleans takes the first provider, codec and converter that accept a type.

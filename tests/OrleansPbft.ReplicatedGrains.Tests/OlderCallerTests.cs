@@ -178,11 +178,13 @@ public sealed class OlderCallerTests
     {
         public sealed record Toll(long Cents);
 
+        public sealed record Paid(long Cents);
+
         public sealed record Total(long Amount = 0);
 
         public interface ITollBooth : IReplicatedGrain, IGrainWithIntegerKey
         {
-            Task<Toll> Pay(Toll toll);
+            Task<Paid> Pay(Toll toll);
 
             Task<string> Reordered(long fee, long cents);
 

@@ -64,9 +64,15 @@ public sealed class ValueMatrixTests(ITestOutputHelper output) : IDisposable
         await cluster.StartAsync(programs, cases, folder);
         var outcomes = new Outcome[transfers.Length];
         var options = new ParallelOptions { MaxDegreeOfParallelism = 32 }; // most transfers wait for a commit
-        await Parallel.ForAsync(0, transfers.Length, options, async (index, _) =>
-            outcomes[index] = await JudgeAsync(transfers[index])
-        );
+        // Callers send before they read, because an old caller does not send a type of which it has skipped a value.
+        var phases = transfers
+            .Index()
+            .GroupBy(static one => !one.Item.Cell.IsToGrain)
+            .OrderBy(static phase => phase.Key);
+        foreach (var phase in phases)
+            await Parallel.ForEachAsync(phase, options, async (one, _) =>
+                outcomes[one.Index] = await JudgeAsync(one.Item)
+            );
         return outcomes;
 
         async Task<Outcome> JudgeAsync(Transfer transfer)

@@ -5,7 +5,7 @@ namespace Shops;
 
 public interface IVoucherWatcher : IGrainObserver
 {
-    Task OnRedeemed(Voucher total);
+    Task OnRedeemed(Takings total);
 }
 
 public interface IKiosk : IReplicatedGrain, IGrainWithStringKey
@@ -13,7 +13,7 @@ public interface IKiosk : IReplicatedGrain, IGrainWithStringKey
     Task Watch(IVoucherWatcher watcher);
 
     /// <summary>Returns the total of all vouchers, publishes it, and tells the observer.</summary>
-    Task<Voucher> Redeem(Voucher voucher);
+    Task<Takings> Redeem(Voucher voucher);
 }
 
 [AllowRead(GrainData.Events)]
@@ -26,10 +26,10 @@ public sealed class Kiosk : ReplicatedGrain, IKiosk
 
     public Task Watch(IVoucherWatcher watcher) => Task.FromResult(_watcher = watcher);
 
-    public async Task<Voucher> Redeem(Voucher voucher)
+    public async Task<Takings> Redeem(Voucher voucher)
     {
-        var total = new Voucher(_cents += voucher.Cents);
-        await this.GetStreamProvider("any").GetStream<Voucher>(Name, Key).OnNextAsync(total);
+        var total = new Takings(_cents += voucher.Cents);
+        await this.GetStreamProvider("any").GetStream<Takings>(Name, Key).OnNextAsync(total);
         await _watcher!.OnRedeemed(total);
         return total;
     }
@@ -45,14 +45,14 @@ public sealed class KioskClient(IPbftClient client, Action<string> received) : I
         await _kiosk.Watch(client.GetGrainFactory().CreateObjectReference<IVoucherWatcher>(this));
         await client
             .GetStreamProvider()
-            .GetStream<Voucher>(Kiosk.Name, Kiosk.Name)
+            .GetStream<Takings>(Kiosk.Name, Kiosk.Name)
             .SubscribeAsync((total, _) => Note($"item {total.Cents}"), failure => Note($"{failure}"));
     }
 
     public async Task<int> RedeemAsync(int cents) =>
         (await _kiosk.WithCallId($"voucher {cents}").Redeem(new(cents))).Cents;
 
-    public Task OnRedeemed(Voucher total) => Note($"observed {total.Cents}");
+    public Task OnRedeemed(Takings total) => Note($"observed {total.Cents}");
 
     private Task Note(string text)
     {

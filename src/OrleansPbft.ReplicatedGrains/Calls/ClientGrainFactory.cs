@@ -16,7 +16,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactor
 
     private ObserverDispatcher Observers => Hosts.GetValue(client.Signer, signer => new(signer, Log));
 
-    public override ValueReader Reader => field ??= CreateReader(this);
+    public override ValueReader Reader => field ??= CreateReader(this, client.Signer.Skipped);
 
     protected override string? GrainStackTrace => (client as IFailureSource)?.LastFailure?.StackTrace;
 

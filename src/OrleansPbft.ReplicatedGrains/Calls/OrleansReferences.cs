@@ -9,6 +9,7 @@ using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Configuration;
 using Orleans.Serialization.Serializers;
 using Orleans.Serialization.TypeSystem;
+using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -24,7 +25,7 @@ internal sealed class OrleansReferences(IServiceProvider services)
         "Call services.AddPbftSerializer() in each Orleans client that calls replicated grains.";
 
     /// <summary>Reads what the replicas send. The references in it call through Orleans.</summary>
-    public ValueReader Reader => field ??= RemoteGrainFactory.CreateReader(this);
+    public ValueReader Reader => field ??= RemoteGrainFactory.CreateReader(this, Get<SkippedMembers>());
 
     private Dictionary<GrainInterfaceType, Type> Interfaces =>
         field ??= Get<IOptions<TypeManifestOptions>>()

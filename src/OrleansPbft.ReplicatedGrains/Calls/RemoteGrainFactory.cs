@@ -16,8 +16,9 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
     protected virtual TimeProvider Time => TimeProvider.System;
 
     /// <summary>Makes a reader for what the replicas send. They may have newer types, with more members or digits.</summary>
-    public static ValueReader CreateReader(IGrainReferenceFactory? references) =>
-        new(references, IsExact: true) { SkipsUnknownMembers = true };
+    /// <param name="skipped">Null if the values are read without a client that could send them back.</param>
+    public static ValueReader CreateReader(IGrainReferenceFactory? references, SkippedMembers? skipped = null) =>
+        new(references, IsExact: true) { SkipsUnknownMembers = true, Skipped = skipped };
 
     public sealed override object CreateReference(Type contract, GrainPath grain) =>
         GrainProxy.Create(this, GrainInterface.Of(contract), grain);
@@ -32,7 +33,14 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         GrainCall call;
         try
         {
-            call = method.CreateCall(grain, arguments, callId ?? NewCallId(method));
+            // A replica refuses such a call anyway, and its error must not depend on what this process has read.
+            var skipped = ExecutionScope.Current is null ? Reader.Skipped : null;
+            call = method.CreateCall(grain, arguments, callId ?? NewCallId(method), skipped);
+        }
+        // An earlier attempt with this id may have been sent before the member was skipped.
+        catch (PbftOperationException outdated) when (callId is not null)
+        {
+            throw CallRetry.ToUnknown(callId, outdated);
         }
         catch (OperationRejectedException refusal) when (ExecutionScope.Current is null)
         {

@@ -157,14 +157,24 @@ internal sealed class GrainMethod
     /// <exception cref="OperationRejectedException">
     /// The grain's key, the call's idempotency key or an argument cannot be serialized.
     /// </exception>
-    public GrainCall CreateCall(GrainPath grain, ReadOnlySpan<object?> arguments, string? id)
+    /// <exception cref="PbftOperationException">An argument has an object of a type in <paramref name="skipped"/>.</exception>
+    public GrainCall CreateCall(
+        GrainPath grain,
+        ReadOnlySpan<object?> arguments,
+        string? id,
+        SkippedMembers? skipped = null
+    )
     {
         ServiceState.RequireUnicode(grain.Key, "The key of a grain");
         ServiceState.RequireUnicode(id ?? "", "The id of a call");
         var owners = CreateOwners();
         var written = new GrainArgument[_arguments.Length];
         for (var i = 0; i < written.Length; i++)
-            written[i] = new(ParameterNames[i], ValueWriter.ToJson(_arguments[i], arguments[i], "An argument", owners));
+        {
+            var json = ValueWriter.ToJson(_arguments[i], arguments[i], "An argument", owners, skipped);
+            written[i] = new(ParameterNames[i], json);
+        }
+
         return new(grain.Name, grain.Key, Name, written, id);
     }
 

@@ -1,4 +1,5 @@
 using System.Text;
+using MessagePack;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -88,6 +89,21 @@ internal abstract class MemberSet
             );
     }
 
+    /// <summary>False if the next value is null, false, zero or empty.</summary>
+    protected static bool HasValue(MessagePackReader next) =>
+        next.NextMessagePackType switch
+        {
+            MessagePackType.Nil => false,
+            MessagePackType.Boolean => next.ReadBoolean(),
+            MessagePackType.Integer => next.NextCode != 0,
+            MessagePackType.Extension => StoredForm.ReadNumberText(ref next).ContainsAnyExcept("-0."u8),
+            MessagePackType.String => !StoredForm.ReadUtf8(ref next).IsEmpty,
+            MessagePackType.Binary => !StoredForm.ReadBytes(ref next).IsEmpty,
+            MessagePackType.Array => next.ReadArrayHeader() > 0,
+            MessagePackType.Map => next.ReadMapHeader() > 0,
+            _ => true,
+        };
+
     /// <summary>Makes a flag for each member, and sets the first flags.</summary>
     protected bool[] FlagFirst(int count)
     {
@@ -169,6 +185,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
         var next = 0;
         var discriminators = 0;
         var hasUnknown = false;
+        string? dropped = null;
         decoder.Enter();
         for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
@@ -179,6 +196,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                 if (index == DiscriminatorIndex && ++discriminators > 1)
                     throw new CodecException($"has the member '{Discriminator}' twice.");
                 hasUnknown |= index == UnknownIndex;
+                if (index == UnknownIndex && dropped is null && HasValue(decoder.Pack.CreatePeekReader()))
+                    dropped = ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key);
                 StoredForm.Skip(ref decoder.Pack);
                 continue;
             }
@@ -201,6 +220,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
             throw new CodecException(
                 $"has an unknown member and lacks '{Members[missing].Name}', which may have been renamed."
             );
+        if (dropped is not null)
+            decoder.Reader.Skipped?.Add(typeof(T), GrainFailure.Shorten(dropped, 100));
         if (isRead is null ? next == keys.Length : !isRead.AsSpan().Contains(false))
             return null;
         isRead ??= FlagFirst(next);

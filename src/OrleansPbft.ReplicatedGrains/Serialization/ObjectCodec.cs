@@ -191,6 +191,8 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     private void WriteMembers(ref ValueEncoder encoder, T value, string? discriminator)
     {
+        if (encoder.Skipped?.Find(Type) is { } skipped)
+            throw Outdated(skipped);
         encoder.ReadingRunsCode |= _hasIgnored;
         if (IsOwned)
             encoder.Own(value!);
@@ -295,6 +297,13 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     private CodecException Unknown(Type derived) =>
         new(
             $"is a {TypeNames.Describe(derived)}, which could not be found again. Declare that class beside {TypeNames.Describe(Type)} or beside the grain, without type parameters."
+        );
+
+    private PbftOperationException Outdated(string member) =>
+        new(
+            ExecutionStatus.Rejected,
+            $"Nothing was sent, because this program's {TypeNames.Describe(Type)} lacks the member '{member}'. The replicas have sent a value for that member, which the call could erase. "
+                + "Update the program to the replicas' version. See 'pbft docs upgrades upgrade-the-callers'."
         );
 
     private CodecException NeedsDiscriminator() =>

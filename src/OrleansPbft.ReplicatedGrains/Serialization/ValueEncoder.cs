@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using MessagePack;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
@@ -57,6 +58,9 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
 
     /// <summary>The types of which only the flagged members are written; null to write all members.</summary>
     public Dictionary<MemberSet, bool[]>? KnownMembers { get; init; }
+
+    /// <summary>For the arguments of a caller outside of the replicas, the types that it must not send.</summary>
+    public SkippedMembers? Skipped { get; init; }
 
     public readonly Span<byte> Scratch => Buffer.Scratch;
 

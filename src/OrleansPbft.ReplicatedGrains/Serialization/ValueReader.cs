@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -28,6 +29,9 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// and also lacks a known one is still refused, because that member may have been renamed.
     /// </summary>
     public bool SkipsUnknownMembers { get; init; }
+
+    /// <summary>If not null, receives the unknown members that had a value.</summary>
+    public SkippedMembers? Skipped { get; init; }
 
     /// <summary>
     /// True for the answer to a call. It has every member of the replicas' types, so a default would be an invented value.

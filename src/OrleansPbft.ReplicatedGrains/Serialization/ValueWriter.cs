@@ -1,4 +1,5 @@
 using System.Text.Json;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 using OrleansPbft.Services;
 
@@ -59,11 +60,12 @@ internal static class ValueWriter
         Codec codec,
         object? value,
         in ValueName what,
-        ObjectOwners? owners = null
+        ObjectOwners? owners = null,
+        SkippedMembers? skipped = null
     )
     {
         using var buffer = MessagePackBuffer.Rent();
-        Write(buffer, codec, value, ValueUse.Json, what, owners);
+        Write(buffer, codec, value, ValueUse.Json, what, owners, skipped: skipped);
         return ConvertToJson(buffer.Bytes.WrittenMemory, dropsLabels: false, what);
     }
 
@@ -93,12 +95,13 @@ internal static class ValueWriter
         ValueUse use,
         in ValueName what,
         ObjectOwners? owners,
-        Dictionary<MemberSet, bool[]>? known = null
+        Dictionary<MemberSet, bool[]>? known = null,
+        SkippedMembers? skipped = null
     )
     {
         var isChecked = ValueEncoder.IsChecked(use);
         owners ??= isChecked && codec.CanShare ? new() : null;
-        var encoder = new ValueEncoder(buffer, use, owners, what) { KnownMembers = known };
+        var encoder = new ValueEncoder(buffer, use, owners, what) { KnownMembers = known, Skipped = skipped };
         try
         {
             codec.WriteObject(ref encoder, value);

@@ -1,4 +1,5 @@
 using System.Threading.Channels;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
@@ -10,7 +11,11 @@ internal sealed class ClientSiloConnector(IServiceProvider host, SiloApplication
         new(PbftClientServiceCollectionExtensions.CreateClient(host, isInClientGrain: true));
 
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
-        new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), application.Client.Key)
+        new ClientGrainProxy(
+            ClientGrainProxy.NewGrain(grains, name),
+            host.GetRequiredService<SkippedMembers>(),
+            application.Client.Key
+        )
         {
             WrapsCallFailures = true,
         };

@@ -4,10 +4,12 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>An <see cref="IPbftClient"/> whose methods are calls of a <see cref="ClientGrain"/>.</summary>
+/// <param name="skipped">The silo's instance, because a value may arrive through one client and leave through another.</param>
 /// <param name="siloKey">The key that signs the requests; null to use the grain activation's own key.</param>
 /// <param name="stopped">Once this is cancelled, calls fail at once, because a stopping silo activates no grains.</param>
 internal sealed class ClientGrainProxy(
     IClientGrain grain,
+    SkippedMembers skipped,
     KeyPair? siloKey = null,
     string? serviceName = null,
     CancellationToken stopped = default
@@ -19,12 +21,14 @@ internal sealed class ClientGrainProxy(
     /// </summary>
     public bool WrapsCallFailures { get; init; }
 
+    SkippedMembers IPbftClient.Skipped => skipped;
+
     /// <summary>Gets a client grain that nobody else uses.</summary>
     public static IClientGrain NewGrain(IGrainFactory grains, string name) =>
         grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}");
 
     public IPbftClient For(string service) =>
-        new ClientGrainProxy(grain, siloKey, service, stopped) { WrapsCallFailures = WrapsCallFailures };
+        new ClientGrainProxy(grain, skipped, siloKey, service, stopped) { WrapsCallFailures = WrapsCallFailures };
 
     public Task<BundleOutcome> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,

@@ -13,6 +13,7 @@ internal sealed class GrainConnector(
     IGrainFactory grains,
     IOptions<PbftOptions> options,
     TimeProvider time,
+    SkippedMembers skipped,
     ICallIdGuard? callIds = null,
     SiloApplication? application = null
 ) : IClientConnector
@@ -42,7 +43,7 @@ internal sealed class GrainConnector(
     }
 
     public IPbftClient OpenSession(string name, KeyPair? key = null) =>
-        new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), key, stopped: nodes.Stopped)
+        new ClientGrainProxy(ClientGrainProxy.NewGrain(grains, name), skipped, key, stopped: nodes.Stopped)
         {
             WrapsCallFailures = true,
         };

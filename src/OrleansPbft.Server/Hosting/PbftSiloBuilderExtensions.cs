@@ -326,8 +326,10 @@ public static class PbftSiloBuilderExtensions
     internal static void AddPbftSilo(this IServiceCollection services)
     {
         services.TryAddSingleton(new PbftSilo(CanHostGrains: IGrainsModule.Deployed is not null));
+        services.TryAddSingleton<SkippedMembers>();
         services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
             ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
+            provider.GetRequiredService<SkippedMembers>(),
             provider.GetService<SiloApplication>()?.Client.Key ?? provider.GetRequiredService<CallerKey>().Keys
         ));
     }

@@ -24,5 +24,7 @@ public sealed class ShopState
     public override string ToString() => $"total {Cents}";
 }
 
-/// <summary>Serves as argument, result, stream item, and argument of an observer.</summary>
 public sealed record Voucher(int Cents);
+
+/// <summary>Serves as result, stream item, and argument of an observer.</summary>
+public sealed record Takings(int Cents);

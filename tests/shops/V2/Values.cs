@@ -35,3 +35,6 @@ public sealed class ShopState
 
 /// <summary>Adds Currency and Note.</summary>
 public sealed record Voucher(int Cents, string Currency = "EUR", string? Note = null);
+
+/// <summary>Adds Currency, which a caller of version 1 skips.</summary>
+public sealed record Takings(int Cents, string Currency = "EUR");
