@@ -27,7 +27,7 @@ internal sealed class SiloProgram : IDisposable
     public string PathOf(string name) => Path.Combine(_directory.FullName, name);
 
     /// <summary>Runs the program until it exits, and reads the result that it has written.</summary>
-    /// <exception cref="InvalidDataException">The program cannot do the task. The message has the reasons.</exception>
+    /// <exception cref="OfflineTaskException">The program cannot do the task. The message has the reasons.</exception>
     /// <exception cref="IOException">The program does not start, or exits without a result.</exception>
     public async Task<OfflineResult> RunAsync(
         string[] command,
@@ -67,7 +67,7 @@ internal sealed class SiloProgram : IDisposable
                     )
                     + $"Its output: {(output + errors).Trim().ReplaceLineEndings(" ")}"
             ),
-            { Problems: [_, ..] problems } => throw new InvalidDataException(
+            { Problems: [_, ..] problems } => throw new OfflineTaskException(
                 (task.IsRecovery || task.Import is not null ? "" : "This build cannot use the data. ")
                     + string.Join(' ', problems)
             ),

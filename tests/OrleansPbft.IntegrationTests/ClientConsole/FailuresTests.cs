@@ -1,3 +1,5 @@
+using OrleansPbft.ClientConsole.Backups;
+
 namespace OrleansPbft.ClientConsole.Tests;
 
 public sealed class FailuresTests
@@ -33,6 +35,15 @@ public sealed class FailuresTests
         Assert.DoesNotContain("Parameter", result.Text, StringComparison.Ordinal);
         Assert.DoesNotContain('\n', result.Text);
     }
+
+    [Fact]
+    public void The_reasons_of_a_silos_program_keep_their_lines() =>
+        Assert.Equal(
+            "The lines lack members.\n  A.b is missing.\n  A.c is missing.",
+            Failures
+                .Describe(new OfflineTaskException("The lines lack members.\nA.b is missing.\nA.c is missing."))!
+                .Text
+        );
 
     [Fact]
     public void A_bug_is_not_described_as_a_known_failure() =>
