@@ -1,6 +1,6 @@
 namespace OrleansPbft.Services;
 
-/// <summary>What an import does with an exported row.</summary>
+/// <summary>What an import does with an exported row. It ignores the repetition of a row that it has stored.</summary>
 internal enum OnImport
 {
     /// <summary>Stores the value as it is, and checks it when all rows are there.</summary>
@@ -9,7 +9,7 @@ internal enum OnImport
     /// <summary>Lets the owner read the value, and store it together with the rows that derive from it.</summary>
     Convert,
 
-    /// <summary>Like <see cref="Convert"/>, but joined exports may repeat the key.</summary>
+    /// <summary>Like <see cref="Convert"/>, but the owner also gets a repeated key, whose values may differ.</summary>
     Merge,
 
     /// <summary>Ignores the row, because the new cluster derives it again.</summary>

@@ -8,24 +8,83 @@ public sealed class ImportGuideTests : IDisposable
 {
     private readonly string _file = Path.GetTempFileName();
 
+    private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
+
     public void Dispose() => File.Delete(_file);
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task The_recipe_keeps_private_fields_bytes_and_collections()
+    public async Task The_recipe_makes_production_data_of_1000_grains()
     {
-        string[] keys = [.. Enumerable.Range(0, 101).Select(static number => $"{number}")];
+        string[] keys = [.. Enumerable.Range(0, 1000).Select(static number => $"{number}")];
         var imported = new ReplicatedGrainTester(typeof(Passbook));
+        var began = DateTimeOffset.UtcNow.AddTicks(-TimeSpan.TicksPerMicrosecond); // grains see whole microseconds
 
         await RunRecipeAsync(new(typeof(OldPassbook)), keys, _file);
+        var ended = imported.Time = DateTimeOffset.UtcNow;
         imported.Import(ImportTests.Export(ImportTests.ImportFile(_file, [typeof(Passbook)])));
 
+        HashSet<Guid> ids = [];
+        imported.SignInAs("clerk");
+        imported.RunReminders();
         foreach (var key in keys)
-            Assert.Equal(
-                $"{key} has 5000, frozen True, FBFF, booked 5000",
-                await imported.GetGrain<IPassbook>(key).Show()
-            );
+        {
+            var passbook = imported.GetGrain<IPassbook>(key);
+            var (id, opened, reviews) = await passbook.GetRecord();
+            var entry = Assert.Single((await imported.GetHistoryAsync<IPassbook>(key, null, Cancelled)).Entries);
+            Assert.Equal($"{key} has 5000, frozen True, FBFF, booked 5000", await passbook.Show());
+            Assert.True(ids.Add(id), $"{key} repeats the id {id}.");
+            Assert.InRange(opened, began, ended);
+            Assert.Equal((nameof(IPassbook.Load), opened, 0), (entry.Method, entry.Time, reviews));
+        }
+
         Assert.Contains("""{"$base64":"+/8="}""", imported.Export());
+        imported.Time += Passbook.ReviewAfter;
+        imported.RunReminders();
+        foreach (var key in keys)
+            Assert.Equal(1, (await imported.GetGrain<IPassbook>(key).GetRecord()).Reviews);
+    }
+
+    [Fact]
+    public async Task Only_a_tester_for_an_import_makes_other_ids_each_time()
+    {
+        Assert.Equal(await NewIdAsync(isForImport: false), await NewIdAsync(isForImport: false));
+        Assert.NotEqual(await NewIdAsync(isForImport: true), await NewIdAsync(isForImport: true));
+
+        static async Task<Guid> NewIdAsync(bool isForImport) =>
+            (await (await LoadAsync("a", isForImport)).GetGrain<IPassbook>("a").GetRecord()).Id;
+    }
+
+    [Fact]
+    public async Task A_tester_that_has_made_up_data_is_not_for_an_import()
+    {
+        var grains = await LoadAsync("a");
+
+        Assert.Contains("UseForImport before", Assert.Throws<InvalidOperationException>(grains.UseForImport).Message);
+    }
+
+    [Fact]
+    public async Task Joined_exports_may_repeat_equal_lines_but_no_grain()
+    {
+        var (first, second) = ((await LoadAsync("a")).Export(), (await LoadAsync("b")).Export());
+        var periods = second.Split('\n').Single(static line => line.Contains("~owner-classes"));
+        Assert.Contains("~history-classes", second);
+
+        Assert.Contains("with 2 grains", Import(first + second));
+        Assert.Contains(
+            "same key, Passbook/a.",
+            Assert.Throws<InvalidDataException>(() => Import(first + first)).Message
+        );
+        Assert.Contains(
+            "same key, ~owner-classes.",
+            Assert.Throws<InvalidDataException>(() => Import(first + periods.Replace("Passbook", "Other"))).Message
+        );
+
+        string Import(string lines)
+        {
+            File.WriteAllText(_file, lines);
+            return ImportTests.CreateImport([typeof(Passbook)]).Run(_file).Report[0];
+        }
     }
 
     [Fact]
@@ -40,7 +99,9 @@ public sealed class ImportGuideTests : IDisposable
         );
         string[] missing =
         [
-            "Passbook.loads is missing 2 times, first in Passbook/a.",
+            "Passbook.id is missing 2 times, first in Passbook/a.",
+            "Passbook.opened is missing 2 times, first in Passbook/a.",
+            "Passbook.reviews is missing 2 times, first in Passbook/a.",
             "PassbookState.cents is missing 1 time, first in Passbook/b.",
             "PassbookState.frozen is missing 2 times, first in Passbook/a.",
         ];
@@ -53,6 +114,15 @@ public sealed class ImportGuideTests : IDisposable
         Assert.Equal(missing.Select(static member => $"{member} It gets its default."), report[1..]);
     }
 
+    private static async Task<ReplicatedGrainTester> LoadAsync(string key, bool isForImport = false)
+    {
+        var grains = new ReplicatedGrainTester(typeof(Passbook));
+        if (isForImport)
+            grains.UseForImport();
+        await grains.GetGrain<IPassbook>(key).Load(new());
+        return grains;
+    }
+
     /// <param name="orleans">Stands in for the client of the old cluster.</param>
     private static async Task RunRecipeAsync(ReplicatedGrainTester orleans, string[] keys, string path)
     {
@@ -61,6 +131,7 @@ public sealed class ImportGuideTests : IDisposable
             foreach (var some in keys.Chunk(100))
             {
                 var grains = new ReplicatedGrainTester(typeof(Passbook)); // it keeps all in memory
+                grains.UseForImport();
                 foreach (var key in some)
                     await grains.GetGrain<IPassbook>(key).Load(await orleans.GetGrain<IOldPassbook>(key).GetState());
                 await lines.WriteAsync(grains.Export());
@@ -78,6 +149,8 @@ public sealed class ImportGuideTests : IDisposable
         Task Load(PassbookState old);
 
         Task<string> Show();
+
+        Task<(Guid Id, DateTimeOffset Opened, int Reviews)> GetRecord();
     }
 
     public sealed class PassbookState
@@ -111,18 +184,35 @@ public sealed class ImportGuideTests : IDisposable
         public Task<PassbookState> GetState() => Task.FromResult(PassbookState.Frozen(Key));
     }
 
+    [KeepHistory]
+    [AllowRead(GrainData.History, OwnerOnly = true)]
     public sealed class Passbook([FromKeyedServices("bookings")] IDurableList<long> bookings)
         : ReplicatedGrain<PassbookState>,
-            IPassbook
+            IPassbook,
+            IRemindable
     {
-        private int _loads;
+        [Id(0)]
+        private readonly Guid _id = Guid.NewGuid();
+        private DateTimeOffset _opened;
+        private int _reviews;
+
+        public static TimeSpan ReviewAfter => TimeSpan.FromDays(30);
+
+        protected override IEnumerable<string> Owners => ["clerk"];
 
         public Task Load(PassbookState old)
         {
-            State = old;
+            (State, _opened) = (old, DateTimeOffset.UtcNow);
             bookings.Add(old.Cents);
-            return Task.FromResult(++_loads);
+            if (Key.Length > 2) // the first chunk stores no event, so its schema differs
+                Publish(old);
+            return RegisterOrUpdateReminder("review", ReviewAfter, Timeout.InfiniteTimeSpan);
         }
+
+        public Task ReceiveReminder(string reminderName, TickStatus status) => Task.FromResult(++_reviews);
+
+        public Task<(Guid Id, DateTimeOffset Opened, int Reviews)> GetRecord() =>
+            Task.FromResult((_id, _opened, _reviews));
 
         public Task<string> Show() => Task.FromResult($"{State}, booked {bookings.Single()}");
     }

@@ -34,6 +34,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private readonly TestReplica _first;
     private readonly List<Func<TestOperation, TestOutcome>> _replicas;
     private long _sequence;
+    private bool _isForImport;
+    private DateTimeOffset? _time = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero); // null for the machine's clock
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Creates a tester for grains that inject services.</summary>
@@ -58,9 +60,13 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     /// <summary>
     /// The time that grains see in the next call. The time starts at noon UTC on 1 January 2026, and changes only when
-    /// the test sets it.
+    /// the test sets it. After <see cref="UseForImport"/>, it follows the machine's clock until it is set.
     /// </summary>
-    public DateTimeOffset Time { get; set; } = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero);
+    public DateTimeOffset Time
+    {
+        get => _time ?? DateTimeOffset.UtcNow;
+        set => _time = value;
+    }
 
     /// <summary>
     /// The client that the grains see as the caller. The default is a client without a name or roles.
@@ -280,13 +286,29 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         lock (_gate)
         {
-            if (_sequence > 0)
-                throw new InvalidOperationException(
-                    $"Call {nameof(UseSecondProcess)} before the first call of a grain."
-                );
+            RequireNoCalls();
             var process = new TestProcess(_grains, addServices);
             _replicas.Add(process.Run);
             return process;
+        }
+    }
+
+    /// <summary>
+    /// Gives the grains the machine's clock and unpredictable random numbers, so that an <see cref="Export"/> can become
+    /// the data of a real cluster. Otherwise all testers have the same times and ids. Use this method before the first
+    /// grain call.
+    /// </summary>
+    /// <remarks>
+    /// If the grains store their caller or the members' names, also set <see cref="Client"/> or <see cref="Members"/>.
+    /// See <c>pbft docs import</c>.
+    /// </remarks>
+    /// <exception cref="InvalidOperationException">A call was made already.</exception>
+    public void UseForImport()
+    {
+        lock (_gate)
+        {
+            RequireNoCalls();
+            (_isForImport, _time) = (true, null);
         }
     }
 
@@ -316,6 +338,12 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     // The task is complete already, because the tester answers synchronously.
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
+
+    private void RequireNoCalls([CallerMemberName] string method = "")
+    {
+        if (_sequence > 0)
+            throw new InvalidOperationException($"Call {method} before the first call of a grain.");
+    }
 
     private ClientId Name(string name, string[] roles)
     {
@@ -373,7 +401,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 isOrdered ? ++_sequence : 0,
                 import,
                 [.. Members],
-                IsStateFull: IsStateFull
+                IsStateFull: IsStateFull,
+                Seed: _isForImport ? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) : null
             );
             var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
             var first = outcomes[0];

@@ -13,6 +13,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// An ordered operation is sent twice. With null, a replica only tries the operation. Then it gets the outcome to
 /// apply, which is empty if the replicas did not agree.
 /// </param>
+/// <param name="Seed">The seed of the random numbers; null for the sequence number, so that tests are repeatable.</param>
 internal sealed record TestOperation(
     byte[] Operation,
     UInt128 Client,
@@ -21,7 +22,8 @@ internal sealed record TestOperation(
     string? Import = null,
     string[]? Members = null,
     byte[]? Agreed = null,
-    bool IsStateFull = false
+    bool IsStateFull = false,
+    ulong? Seed = null
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
@@ -158,7 +160,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             new(operation.Microseconds),
             new(operation.Sequence),
             0,
-            (ulong)operation.Sequence
+            operation.Seed ?? (ulong)operation.Sequence
         )
         {
             IsStateFull = operation.IsStateFull,

@@ -63,8 +63,16 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
         var key = KeyOf(entry);
         var kind = GrainFeatures.KindOf(key);
-        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && State.Contains(key))
-            throw new InvalidDataException($"An earlier line has the same key, {key}.");
+        if (kind?.Import is not (OnImport.Rebuild or OnImport.Merge) && State.FindBytes(key) is { } earlier)
+        {
+            // Each export repeats what it knows of the classes. But two equal lines of a grain may be two counts of 100.
+            if (key.StartsWith('~') && earlier.Span.SequenceEqual(entry.Value.Span))
+                return;
+            throw new InvalidDataException(
+                $"An earlier line has the same key, {key}. Exports can be joined only if they have the same classes and different grains. See 'pbft docs import-format joined-exports'."
+            );
+        }
+
         if (!key.StartsWith('~') || kind?.Import == OnImport.Copy)
             State.PutBytes(key, entry.Value.Span);
         else if (kind is null)
