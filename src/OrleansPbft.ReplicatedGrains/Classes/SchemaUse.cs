@@ -47,6 +47,7 @@ internal enum SchemaKind
     Tuple,
     Retired,
     RetiredEvent,
+    Migration,
     Class,
     Enum,
     Flags,

@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Text;
+using MessagePack;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -66,6 +67,9 @@ internal abstract class MemberSet
 
     public Codec[] FieldCodecs => _codecs.Value;
 
+    /// <summary>The members of a class, or the fields of a grain; null for any other codec.</summary>
+    public static MemberSet? Of(Codec? codec) => (codec as IObjectCodec)?.Members ?? (codec as FieldsCodec)?.Members;
+
     /// <summary>The keys of the members in UTF-8.</summary>
     protected byte[][] KeysFor(ValueUse use) => _keys[(int)use] ??= EncodeKeys(use);
 
@@ -90,6 +94,21 @@ internal abstract class MemberSet
                 $"has no member '{GrainFailure.Shorten(name, 100)}', only: {string.Join(", ", Members.Select(static member => member.Name))}."
             );
     }
+
+    /// <summary>False if the next value is null, false, zero or empty.</summary>
+    protected static bool HasValue(MessagePackReader next) =>
+        next.NextMessagePackType switch
+        {
+            MessagePackType.Nil => false,
+            MessagePackType.Boolean => next.ReadBoolean(),
+            MessagePackType.Integer => next.NextCode != 0,
+            MessagePackType.Extension => StoredForm.ReadNumberText(ref next).ContainsAnyExcept("-0."u8),
+            MessagePackType.String => !StoredForm.ReadUtf8(ref next).IsEmpty,
+            MessagePackType.Binary => !StoredForm.ReadBytes(ref next).IsEmpty,
+            MessagePackType.Array => next.ReadArrayHeader() > 0,
+            MessagePackType.Map => next.ReadMapHeader() > 0,
+            _ => true,
+        };
 
     /// <summary>Makes a flag for each member, and sets the first flags.</summary>
     protected bool[] FlagFirst(int count)
@@ -172,6 +191,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
         var next = 0;
         var discriminators = 0;
         var hasUnknown = false;
+        string? dropped = null;
         decoder.Enter();
         for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
@@ -182,6 +202,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                 if (index == DiscriminatorIndex && ++discriminators > 1)
                     throw new CodecException($"has the member '{Discriminator}' twice.");
                 hasUnknown |= index == UnknownIndex;
+                if (index == UnknownIndex && dropped is null && HasValue(decoder.Pack.CreatePeekReader()))
+                    dropped = ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key);
                 StoredForm.Skip(ref decoder.Pack);
                 continue;
             }
@@ -204,6 +226,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
             throw new CodecException(
                 $"has an unknown member and lacks '{Members[missing].Name}', which may have been renamed."
             );
+        if (dropped is not null)
+            decoder.Reader.Skipped?.Add(typeof(T), GrainFailure.Shorten(dropped, 100));
         if (isRead is null ? next == keys.Length : !isRead.AsSpan().Contains(false))
             return null;
         isRead ??= FlagFirst(next);

@@ -126,6 +126,10 @@ internal sealed class SchemaBuilder
                 .DistinctBy(static line => line.Key),
             .. Retire(_grain.RetiredStates),
             .. _grain.RetiredEvents.Select(static name => new SchemaLine(SchemaKind.RetiredEvent, name)),
+            .. _grain.Migrations.Select(static migration => new SchemaLine(SchemaKind.Migration, $"{migration.Number}")
+            {
+                Name = migration.Name,
+            }),
         ];
         for (var i = 0; i < _names.Count; i++)
         {
@@ -209,7 +213,7 @@ internal sealed class SchemaBuilder
 
     private SchemaLine DescribeClass(Codec codec, string key)
     {
-        var members = (codec as IObjectCodec)?.Members ?? ((FieldsCodec)codec).Members;
+        var members = MemberSet.Of(codec)!;
         string[] bases =
         [
             .. GrainClass
