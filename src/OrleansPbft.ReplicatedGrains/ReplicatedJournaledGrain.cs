@@ -75,7 +75,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
         {
             ArgumentNullException.ThrowIfNull(@event);
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            var raised = Journal.Copy(@event); // the event may share objects with a state that changes later
+            var raised = Journal.Copy(Journal.Upcast(@event)); // it may share objects with a state that changes later
             var tentative = Interlocked.Exchange(ref _tentative, null); // rebuilt if TransitionState throws
             if (tentative is not null)
                 TransitionState(tentative, Journal.Copy(raised));
@@ -121,7 +121,10 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     /// <summary>Reads a range of past events. Only these events are loaded.</summary>
     /// <param name="fromVersion">The index of the first event. The oldest event has index 0.</param>
     /// <param name="toVersion">The index after the last event; at most <see cref="Version"/>.</param>
-    /// <returns>Copies of the events, oldest first. Changes to the copies are not stored.</returns>
+    /// <returns>
+    /// Copies of the events, oldest first, after any <see cref="UpcastAttribute"/> has converted them. Changes to the
+    /// copies are not stored.
+    /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">
     /// The range is reversed, or is not within 0 to <see cref="Version"/>.
     /// </exception>

@@ -107,3 +107,32 @@ public sealed class CashBook : ReplicatedJournaledGrain<Totals>, ICashBook
     public async Task<List<Posted>> Page(int from) =>
         [.. (await RetrieveConfirmedEvents(from, Math.Min(from + 100, Version))).Cast<Posted>()];
 }
+
+public static class NextVersion
+{
+    [Alias("NextCashBook")]
+    public interface ICashBook : IReplicatedGrain, IGrainWithStringKey
+    {
+        Task<List<Booked>> Page(int from);
+    }
+
+    public sealed record Posted(decimal Amount); // only old events have this class
+
+    public sealed record Booked(long Cents, string Currency);
+
+    public sealed class Totals
+    {
+        public decimal Balance { get; private set; }
+
+        public void Apply(Booked booked) => Balance += booked.Cents / 100m;
+    }
+
+    public sealed class CashBook : ReplicatedJournaledGrain<Totals>, ICashBook
+    {
+        public async Task<List<Booked>> Page(int from) =>
+            [.. (await RetrieveConfirmedEvents(from, Math.Min(from + 100, Version))).Cast<Booked>()];
+
+        [Upcast]
+        private static Booked Convert(Posted old) => new((long)(old.Amount * 100), "EUR");
+    }
+}

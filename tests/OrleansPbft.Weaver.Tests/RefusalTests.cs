@@ -325,6 +325,17 @@ public sealed class RefusalTests : IDisposable
         );
 
     [Fact]
+    public void The_classes_of_old_events_are_checked() =>
+        _project.Check(
+            """
+            public class Old { long _at = DateTime.Now.Ticks; } // PBFT001
+            public record Opened;
+            public class Book { public void Apply(Opened opened) { } }
+            public class Sample : ReplicatedJournaledGrain<Book> { [Upcast] static Opened Convert(Old old) => new(); }
+            """
+        );
+
+    [Fact]
     public void Static_constructors_must_not_depend_on_when_they_run() =>
         _project.Check(
             """

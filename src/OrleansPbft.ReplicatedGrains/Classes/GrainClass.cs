@@ -26,6 +26,7 @@ internal sealed class GrainClass
             .ToLookup(member => Constructor.IsInjected(member.Field.FieldType));
         Fields = new(type, new(fields[false], Codecs, TypeMember.RetiredBy(type, IsOurs)));
         ServiceFields = [.. fields[true]];
+        Upcasters = new(type);
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
             .TargetMethods.Any(static method =>
@@ -149,6 +150,8 @@ internal sealed class GrainClass
 
     public GrainCallbacks Callbacks { get; }
 
+    public Upcasters Upcasters { get; }
+
     /// <summary>Null if the class keeps no history.</summary>
     public KeepHistoryAttribute? History { get; }
 
@@ -261,7 +264,7 @@ internal sealed class GrainClass
             if (kind == typeof(ReplicatedGrain<>) || kind == typeof(ReplicatedJournaledGrain<,>))
                 yield return GrainFacet.OfState(GrainFacet.DefaultState, arguments[0], Codecs);
             if (kind == typeof(ReplicatedJournaledGrain<,>))
-                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Codecs);
+                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Upcasters, Codecs);
         }
     }
 }

@@ -138,6 +138,7 @@ internal static class GrainClassCheck
                     $"{grain.Type.Name} subscribes with a pattern, a predicate or a mapper, which the build cannot check. Name each namespace in an [ImplicitStreamSubscription]."
                 ),
             .. AccessRule.FindProblems(grain.Type),
+            .. grain.Upcasters.Problems,
             .. grain.Indexes.Select(static index => index.FindProblem() is { } problem ? $"{index} {problem}" : null),
             grain.OwnersGetter is { } getter && new GetterCode(grain, getter).Problem is { } unstored
                 ? $"{grain.Name}.Owners {unstored}"

@@ -62,12 +62,15 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
 
     /// <summary>
     /// Describes the event journal of a journaled grain. If the event type is <see cref="object"/>, the allowed events
-    /// are the parameter types of the state's <c>Apply</c> methods.
+    /// are the parameter types of the state's <c>Apply</c> methods, and those of the upcasters.
     /// </summary>
-    public static GrainFacet OfJournal(Type state, Type @event, Codecs codecs)
+    public static GrainFacet OfJournal(Type state, Type @event, Upcasters upcasters, Codecs codecs)
     {
         var applied = ApplyMethods.EventTypesOf(state).Where(static type => !TypeNames.IsOfPlatform(type)).ToArray();
-        var codec = @event == typeof(object) ? new ObjectCodec<object>(codecs, applied) : codecs.Of(@event);
+        var codec =
+            @event == typeof(object)
+                ? new ObjectCodec<object>(codecs, [.. applied, .. upcasters.EventTypes])
+                : codecs.Of(@event);
         return new(Journal, codec, CreatorOf(typeof(EventJournal<>), @event))
         {
             IsCollection = true,

@@ -3,7 +3,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The events of a journaled grain, each under its index. What was appended never changes.</summary>
 internal sealed class EventJournal<TEvent>(GrainActivation activation, GrainFacet facet) : EntryTable(activation, facet)
 {
-    public TEvent this[int index] => (TEvent)Find(OrderedKey.Encode(index), isTracked: false)!.Value!;
+    public TEvent this[int index] => Upcast((TEvent)Find(OrderedKey.Encode(index), isTracked: false)!.Value!);
+
+    public TEvent Upcast(TEvent @event) => (TEvent)Activation.Class.Upcasters.Apply(@event!);
 
     public TEvent Copy(TEvent @event) => (TEvent)Activation.Copy(Codec, @event)!;
 

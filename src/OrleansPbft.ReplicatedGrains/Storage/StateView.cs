@@ -146,6 +146,8 @@ internal sealed class StateView(GrainTransaction transaction, string call)
             var value = reader.ReadStored(source.Codec, stored, ValueUse.State, what);
             if (value is PartialFields fields)
                 value = AddDefaults(probe, source.Grain, path, fields);
+            if (source.Facet?.Name == GrainFacet.Journal)
+                value = source.Grain.Upcasters.Apply(value!);
             GrainMeter.Use(writing); // until the probe is disposed
             return ValueWriter.ToFeed(source.Codec, value, what, reader.KnownMembers);
         }

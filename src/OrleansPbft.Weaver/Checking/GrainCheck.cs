@@ -96,14 +96,16 @@ internal sealed class GrainCheck(
     }
 
     /// <summary>
-    /// Returns the types of a grain's states, arguments and results, whose objects a deserializer may create.
+    /// Returns the types of a grain's states, old events, arguments and results, whose objects a deserializer may create.
     /// </summary>
     private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
         [
             .. type.InstanceFields().Select(static field => field.FieldType),
             .. type.BaseType?.TypeArguments() ?? [],
             .. type.Interfaces.SelectMany(static implemented => implemented.InterfaceType.TypeArguments()),
-            .. type.Methods.Where(method => type.IsInterface || method.IsConstructor).SelectMany(SignatureOf),
+            .. type
+                .Methods.Where(method => type.IsInterface || method.IsConstructor || method.Has("UpcastAttribute"))
+                .SelectMany(SignatureOf),
         ];
 
     private static IEnumerable<TypeReference> SignatureOf(MethodDefinition method) =>
