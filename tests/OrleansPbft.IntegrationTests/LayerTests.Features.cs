@@ -22,7 +22,7 @@ public sealed partial class LayerTests
         ("Indexes", "Schemas"),
         ("Streams", "Events"),
         ("Feed", "Events Schemas"),
-        ("History", "Events Outbox Streams"),
+        ("History", "Events Outbox Schemas Streams"),
         ("Owners", "History"),
     ];
 
@@ -89,12 +89,13 @@ public sealed partial class LayerTests
     public void Only_these_types_run_after_ordering()
     {
         const string Expected = """
-            BatchFeature CallIdSweeper ClientDirectory EventEraser EventErasure EventLog EventSegment EventSegments
-            FairQueue GrainClass GrainIndex GrainInterface GrainOutcomeApplier GrainPath HistoryHeader HistoryStore
-            HistorySweeper IdempotencyStore IndexBacklog IndexCatalog IndexFill IndexStore Lane LaneHead MemberKeys
-            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder
-            ReminderClock Reminders ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords
-            StreamItem StreamPath Subscriptions WorkOrigin WorkScheduler
+            BatchFeature CallIdSweeper ClassPeriod ClientDirectory EventEraser EventErasure EventLog EventSegment
+            EventSegments FairQueue GrainClass GrainClasses GrainIndex GrainInterface GrainOutcomeApplier GrainPath
+            HistoryHeader HistoryStore HistorySweeper IdempotencyStore IndexBacklog IndexCatalog IndexFill
+            IndexStore KeepHistoryAttribute Lane LaneHead MemberKeys OneWayCall OperationNotes OutboxBacklog
+            OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder ReminderClock Reminders ScheduledWork
+            SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem StreamPath Subscriptions
+            WorkOrigin WorkScheduler
             """;
         using var module = Read("ReplicatedGrains");
         var folders = FoldersOfTypes("ReplicatedGrains");

@@ -88,8 +88,9 @@ public sealed record GrainHistoryPage(string Grain, string Key, IReadOnlyList<Hi
 /// </param>
 /// <param name="Sequence">The sequence number of the transaction's batch in that cluster.</param>
 /// <param name="Operation">The transaction's index in that batch. See <see cref="LedgerClient.FindAsync"/>.</param>
-/// <param name="Method">The method of this grain that ran. For a stream item it is <c>OnNextAsync</c> or <c>OnErrorAsync</c>.</param>
-/// <param name="Cause">What began the transaction.</param>
+/// <param name="Method">The method of this grain that ran. For a stream item it is <c>OnNextAsync</c> or <c>OnErrorAsync</c>.
+/// It is <c>$convert</c> if an upgrade has added or removed members.</param>
+/// <param name="Cause">What began the transaction, or <see cref="HistoryCause.Upgrade"/>.</param>
 public sealed record HistoryEntry(
     long Number,
     DateTimeOffset Time,
@@ -106,7 +107,7 @@ public sealed record HistoryEntry(
     /// <summary>The grain that called or published, such as <c>Account/alice</c>; null if no grain did.</summary>
     public string? CallingGrain { get; init; }
 
-    /// <summary>The transaction's caller; null for work that a reminder, a stream item or an outbox callback began.</summary>
+    /// <summary>The transaction's caller; null for an upgrade, and for work that a reminder, a stream item or an outbox callback began.</summary>
     public HistoryCaller? Caller { get; init; }
 
     /// <summary>The writing methods that entered the grain again during the call; null for none. The entry includes their changes.</summary>
@@ -122,7 +123,7 @@ public sealed record HistoryEntry(
     public IReadOnlyList<HistoryEvent>? Events { get; init; }
 }
 
-/// <summary>What began a transaction.</summary>
+/// <summary>What has caused a <see cref="HistoryEntry"/>.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<HistoryCause>))]
 public enum HistoryCause
 {
@@ -140,6 +141,9 @@ public enum HistoryCause
 
     /// <summary>The end of an outbox request.</summary>
     OutboxCallback,
+
+    /// <summary>An upgrade has converted the grain's stored values. The entry has no caller.</summary>
+    Upgrade,
 }
 
 /// <summary>Facts about a <see cref="HistoryEntry"/> that every reader of the entry sees.</summary>
@@ -206,7 +210,7 @@ public enum HistoryChangeKind
     /// <summary>The value was added or replaced.</summary>
     Set,
 
-    /// <summary>A state, or an entry of a collection, was removed.</summary>
+    /// <summary>A state, an entry of a collection, or a retired member was removed.</summary>
     Removed,
 
     /// <summary>A collection has lost all its entries. Later changes may fill it again.</summary>

@@ -75,6 +75,7 @@ internal static class HistoryText
                 HistoryCause.OneWayCall => "in a one-way call",
                 HistoryCause.Reminder => $"at the reminder {Show(entry.Source ?? "")}",
                 HistoryCause.StreamItem => $"for an item of the stream {Show(entry.Source ?? "")}",
+                HistoryCause.Upgrade => "because of an upgrade",
                 _ => $"at the end of the outbox request {Show(entry.Source ?? "")}",
             };
         if (entry.Caller is not { } caller)

@@ -49,6 +49,9 @@ internal sealed class GrainActivation
             ReadState(GrainRecord.Fields, grain.Fields, fields, out _loadedFields, target: Instance);
         else
             ReadState(GrainRecord.Fields, grain.Fields, fields, target: Instance);
+        if (Exists)
+            GetComponent<IReadRecorder>()
+                ?.OnRead(GrainRecord.Fields, grain.Fields, Record.Find(GrainRecord.Fields) ?? default, Instance);
     }
 
     public GrainTransaction Transaction { get; }

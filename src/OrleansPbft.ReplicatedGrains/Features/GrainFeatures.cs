@@ -41,7 +41,7 @@ internal static class GrainFeatures
             new CallIdSweeper(state),
             new OutboxBacklog(state, observer),
             new EventEraser(state),
-            new HistorySweeper(state),
+            new HistorySweeper(state, classes),
             new IndexBacklog(state, classes.Indexes),
         ];
 

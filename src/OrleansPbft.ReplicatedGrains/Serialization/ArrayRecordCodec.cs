@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using MessagePack;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -10,6 +11,9 @@ internal sealed class StoredAsArrayAttribute : Attribute
 {
     /// <summary>How many of the last fields the rows of an earlier release lack. They are then null or zero.</summary>
     public int Optional { get; set; }
+
+    /// <summary>How many further fields the rows of an earlier release have. They are skipped.</summary>
+    public int Removed { get; set; }
 }
 
 /// <summary>Stores the fields of a record as an array, because their names would take half of its bytes and time.</summary>
@@ -20,7 +24,7 @@ internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
         codecs
     );
 
-    private readonly int _optional = typeof(T).GetCustomAttribute<StoredAsArrayAttribute>()?.Optional ?? 0;
+    private readonly StoredAsArrayAttribute _form = typeof(T).GetCustomAttribute<StoredAsArrayAttribute>() ?? new();
 
     public override IEnumerable<(string Step, Codec Codec)> Children => _members.Children;
 
@@ -37,12 +41,18 @@ internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
     public override T ReadValue(ref ValueDecoder decoder)
     {
         var count = decoder.Next == MessagePackType.Array ? decoder.Pack.ReadArrayHeader() : -1;
-        if (count > _members.Members.Length || count < _members.Members.Length - _optional)
+        if (count > _members.Members.Length + _form.Removed || count < _members.Members.Length - _form.Optional)
             throw new CodecException($"must have the array {Shape}.");
         var read = _members.Access.Read;
         var value = typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);
         for (var index = 0; index < count; index++)
-            read(ref decoder, ref value, index);
+        {
+            if (index < _members.Members.Length)
+                read(ref decoder, ref value, index);
+            else
+                StoredForm.Skip(ref decoder.Pack);
+        }
+
         return value;
     }
 

@@ -123,7 +123,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
         if (location is null || State.FindBytes(location) is not { } stored)
             return null;
         GrainMeter.ChargeEncoded(stored.Length);
-        entry = new TrackedValue(activation, facet.Codec).Load(stored);
+        entry = new TrackedValue(activation, facet.Codec).Load(stored, isTracked ? location : null);
         return isTracked ? _loaded[key] = entry : entry;
     }
 

@@ -21,7 +21,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
 
     private ValueName What => activation.StateName;
 
-    public TrackedValue Load(ReadOnlyMemory<byte> bytes)
+    /// <param name="row">For an element that the call will write back, the key of its row.</param>
+    public TrackedValue Load(ReadOnlyMemory<byte> bytes, string? row = null)
     {
         var reads = activation.Transaction.EnvironmentReads;
         Value =
@@ -29,6 +30,8 @@ internal sealed class TrackedValue(GrainActivation activation, Codec codec, stri
             : activation.IsReading ? activation.ReadState(member, codec, bytes, out _marked)
             : activation.ReadState(member, codec, bytes);
         _clean = bytes;
+        if ((member ?? row) is { } key)
+            activation.GetComponent<IReadRecorder>()?.OnRead(key, codec, bytes, Value);
         // A property that the stored value lacks may have been initialized from the clock or from random values. Take a
         // snapshot then, so that a read-only method is not blamed for that difference.
         if (activation.Transaction.OnLoaded(reads))

@@ -57,7 +57,7 @@ export interface HistoryEntry {
   /** The transaction's index in that batch. */
   readonly operation: number;
   readonly method: string;
-  readonly cause: 'Call' | 'OneWayCall' | 'Reminder' | 'StreamItem' | 'OutboxCallback';
+  readonly cause: 'Call' | 'OneWayCall' | 'Reminder' | 'StreamItem' | 'OutboxCallback' | 'Upgrade';
   /** The reminder's name, the stream's path, or the outbox request's id. */
   readonly source?: string;
   readonly callingGrain?: string;

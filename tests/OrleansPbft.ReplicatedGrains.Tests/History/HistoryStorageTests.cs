@@ -94,10 +94,79 @@ public sealed class HistoryStorageTests
         GrainHistoryPage Read() => new HistoryStore(grains.Service.Values, new("Gauge", "a")).Read(new());
     }
 
-    [Fact]
-    public async Task An_import_keeps_the_entries_and_their_age_limit()
+    [Theory]
+    [InlineData(typeof(ExpiringGauge), typeof(LastingGauge), 10)]
+    [InlineData(typeof(ExpiringGauge), typeof(KeptGauge), null)]
+    [InlineData(typeof(LastingGauge), typeof(ExpiringGauge), 1)]
+    [InlineData(typeof(KeptGauge), typeof(LastingGauge), 10)]
+    [InlineData(typeof(LastingGauge), typeof(PlainGauge), 10)]
+    public async Task A_new_retention_applies_to_the_entries_of_a_grain_that_nobody_calls(
+        Type first,
+        Type second,
+        int? days
+    )
     {
-        var grains = Start(typeof(ExpiringGauge), Import(typeof(ExpiringGauge), ExportGauge()));
+        var old = new ReplicatedGrainTester(first);
+        old.Run(Raise(), isReadOnly: false);
+        var grains = Start(second, old.Export());
+
+        grains.Time += TimeSpan.FromDays(days ?? KeepHistoryAttribute.MaxDays);
+        grains.RunReminders();
+        Assert.Single((await ReadAsync(grains)).Entries);
+
+        grains.Time += TimeSpan.FromHours(1);
+        grains.RunReminders();
+        Assert.Equal(days is null ? 0 : 1, (await ReadAsync(grains)).ExpiredThrough);
+    }
+
+    [Theory]
+    [InlineData(typeof(LastingGauge), 241)]
+    [InlineData(typeof(ExpiringGauge), 0)]
+    public void A_silo_with_another_retention_polls_at_once(Type version, int hours)
+    {
+        var clock = new ReminderClock();
+        var service = new ReplicatedGrainService(new([version], new ServiceCollection().BuildServiceProvider()), clock);
+
+        Assert.True(service.Restore(Fill(typeof(LastingGauge), grains: 1, calls: 1).State));
+
+        Assert.Equal(hours * TimeSpan.MicrosecondsPerHour, clock.Next.Due.Microseconds);
+    }
+
+    [Fact]
+    public async Task An_erasure_leaves_the_sweeper_only_the_row_of_the_entry_that_follows()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Dossier));
+        await grains.GetGrain<IDossier>("a").Rename("secret");
+        grains.Time += TimeSpan.FromDays(1);
+
+        await grains.GetGrain<IDossier>("a").Close(deletes: true, erases: true);
+
+        Assert.Single(grains.Export().Split('\n'), static line =>
+            line.Contains(HistorySweeper.Prefix, StringComparison.Ordinal)
+        );
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_import_keeps_the_entries_and_their_age_limit(bool isOfRc3)
+    {
+        var lines = ExportGauge();
+        if (isOfRc3)
+        {
+            lines = lines
+                .Replace("[2,0,0,1]", "[2,0,0,1,1,1767358800000000]", StringComparison.Ordinal)
+                .Replace(",\"days\":1", "", StringComparison.Ordinal)
+                .Replace(
+                    "~history-due/Gauge/00490908/",
+                    "~history-due/0001767358800000000/Gauge/",
+                    StringComparison.Ordinal
+                );
+            Assert.Equal(2, lines.AsSpan().Count("1767358800000000"));
+            Assert.DoesNotContain("days", lines, StringComparison.Ordinal);
+        }
+
+        var grains = Start(typeof(ExpiringGauge), Import(typeof(ExpiringGauge), lines));
         Assert.True(
             await ReadAsync(grains)
                 is { EndsWithGap: false, Entries: [{ Number: 2 }, { Number: 1, Changes: [{ Name: "level" }] }] }
@@ -126,11 +195,12 @@ public sealed class HistoryStorageTests
     [Theory]
     [InlineData("[2,0,0,", "[3,0,0,", "entry 3 is missing")]
     [InlineData("[2,0,0,", "[1,0,0,", "counts no such entry")]
-    [InlineData("[2,0,0,1,1,", "[2,0,0,1,-1,", "out of range")]
+    [InlineData("[2,0,0,", "[2,0,-1,", "out of range")]
+    [InlineData("\"days\":1", "\"days\":36501", "out of range")]
     [InlineData("]],[],", "]],[null],", "lists of changes and events")]
     [InlineData("\"json\":[1", "\"json\":[-1", "valid time")]
     [InlineData("\"Raise\"", "null", "method")]
-    [InlineData("[2,0,0,", "[2,0,", "[last, erased, expired, period, days, due]")]
+    [InlineData("[2,0,0,", "[2,0,", "[last, erased, expired, period]")]
     [InlineData("\"grain\":\"Gauge\"", "\"grain\":7", "cannot be read")]
     public void An_import_refuses_a_damaged_history(string sound, string damaged, string reason)
     {
@@ -218,4 +288,7 @@ public sealed class HistoryStorageTests
 
     [KeepHistory(Days = 1)]
     private sealed class ExpiringGauge : GaugeBase;
+
+    [KeepHistory(Days = 10)]
+    private sealed class LastingGauge : GaugeBase;
 }

@@ -143,7 +143,7 @@ internal sealed class EventFeature : CallFeature
     }
 
     /// <summary>Subscribers must still be able to read the events and stream items that are kept.</summary>
-    private static string? FindLoss(StoredStateCheck check, GrainClass grain, StoredEvent published)
+    public static string? FindLoss(StoredStateCheck check, GrainClass grain, StoredEvent published)
     {
         if (grain.RetiresEvent(published.Name))
             return null;

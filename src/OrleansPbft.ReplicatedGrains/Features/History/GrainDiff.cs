@@ -10,6 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>
 /// Fields and states are compared member by member. Any object that is too large is divided in the same way, so that a
 /// caller who pads one member does not hide the others. An empty value stands for one that does not exist.
+/// A value that was read in an older form is compared twice: from that form to the current one, and from there to the end.
 /// </remarks>
 internal sealed class GrainDiff(GrainActivation grain)
 {
@@ -20,21 +21,45 @@ internal sealed class GrainDiff(GrainActivation grain)
 
     private static readonly ConditionalWeakTable<Codec, StrongBox<bool>> HasIds = [];
 
+    private static readonly ReadOnlyMemory<byte> NoFields = new([MessagePackCode.MinFixMap]);
+
     private readonly List<StoredChange> _changes = [];
+    private readonly List<StoredChange> _converted = [];
+    private Dictionary<string, (ReadOnlyMemory<byte> Stored, byte[] Current)>? _conversions;
     private ILookup<string, RowChange>? _rows;
 
     private ServiceState State => grain.Transaction.State;
 
-    /// <param name="record">The members of the grain's record at <paramref name="start"/>.</param>
-    public StoredChange[] Compare((string Name, ReadOnlyMemory<byte> Bytes)[] record, Savepoint start)
+    /// <summary>Keeps both forms of a value that the current class would store otherwise.</summary>
+    /// <remarks>Reading the bytes again after the call would not do, because a default may be random.</remarks>
+    /// <inheritdoc cref="IReadRecorder.OnRead" path="/param"/>
+    public void NoteConversion(string key, Codec codec, ReadOnlyMemory<byte> stored, object? value)
     {
-        if (grain.Record.Find(GrainRecord.Fields) is { } fields)
-            CompareMembers(
-                new("", Payload.Null, Level: 0),
-                grain.Class.Fields.Members,
-                MembersOf(Find(record, GrainRecord.Fields)),
-                MembersOf(fields)
-            );
+        var current = WithOwnBudget(() => ValueWriter.Encode(codec, value, ValueUse.State, grain.StateName));
+        if (!stored.Span.SequenceEqual(current))
+            (_conversions ??= [])[key] = (stored, current);
+    }
+
+    /// <param name="record">The members of the grain's record at <paramref name="start"/>.</param>
+    /// <returns>What the conversion to the current form has changed, and what the call has changed beyond that.</returns>
+    public (StoredChange[] Converted, StoredChange[] Changes) Compare(
+        (string Name, ReadOnlyMemory<byte> Bytes)[] record,
+        Savepoint start
+    )
+    {
+        CompareStored(
+            GrainRecord.Fields,
+            Find(record, GrainRecord.Fields),
+            grain.Record.Find(GrainRecord.Fields) ?? NoFields,
+            (from, to) =>
+                CompareMembers(
+                    new("", Payload.Null, Level: 0),
+                    grain.Class.Type,
+                    grain.Class.Fields.Members,
+                    MembersOf(from),
+                    MembersOf(to)
+                )
+        );
         foreach (var facet in grain.Class.Facets)
         {
             var before = Find(record, facet.Member);
@@ -42,10 +67,22 @@ internal sealed class GrainDiff(GrainActivation grain)
             if (facet.IsCollection)
                 CompareCollection(facet, HeaderOf(before), HeaderOf(after), start);
             else
-                CompareValue(new(facet.Name, Payload.Null, Level: 0), facet.Codec, before, after);
+                CompareStored(facet.Member, before, after, (from, to) =>
+                    CompareValue(new(facet.Name, Payload.Null, Level: 0), facet.Codec, from, to)
+                );
         }
 
-        return [.. _changes];
+        foreach (var name in grain.Class.RetiredStates)
+        {
+            if (IsGone(name))
+                _converted.Add(StoredChange.Removed(name));
+            if (IsGone(CollectionHeader.MemberOf(name)))
+                _converted.Add(new(name, HistoryChangeKind.Cleared, Payload.Null, Payload.Null));
+        }
+
+        return ([.. _converted], [.. _changes]);
+
+        bool IsGone(string member) => !Find(record, member).IsEmpty && grain.Record.Find(member) is null;
     }
 
     private static CollectionHeader HeaderOf(ReadOnlyMemory<byte> stored) =>
@@ -98,6 +135,28 @@ internal sealed class GrainDiff(GrainActivation grain)
                 )
         );
 
+    /// <summary>Compares the fields, a state or an entry, and sets the changes of its conversion apart.</summary>
+    private void CompareStored(
+        string key,
+        ReadOnlyMemory<byte> before,
+        ReadOnlyMemory<byte> after,
+        Action<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> compare
+    )
+    {
+        if (before.Span.SequenceEqual(after.Span))
+            return;
+        if (!after.IsEmpty && _conversions?.TryGetValue(key, out var forms) == true)
+        {
+            var first = _changes.Count;
+            compare(forms.Stored, before = forms.Current);
+            _converted.AddRange(_changes[first..]);
+            _changes.RemoveRange(first, _changes.Count - first);
+        }
+
+        if (!before.Span.SequenceEqual(after.Span))
+            compare(before, after);
+    }
+
     private void CompareCollection(GrainFacet facet, CollectionHeader before, CollectionHeader after, Savepoint start)
     {
         if (before.Count > 0 && before.Id != after.Id)
@@ -120,8 +179,9 @@ internal sealed class GrainDiff(GrainActivation grain)
                     }
                     ? whole
                 : default;
-            if (!old.Span.SequenceEqual(current.Span))
-                CompareEntry(facet, parts.Key[prefix.Length..], old, current);
+            CompareStored(parts.Key, old, current, (from, to) =>
+                CompareEntry(facet, parts.Key[prefix.Length..], from, to)
+            );
         }
     }
 
@@ -192,31 +252,32 @@ internal sealed class GrainDiff(GrainActivation grain)
             old = [];
         }
 
-        CompareMembers(
-            place,
-            (declared.Derived.FirstOrDefault(derived => derived.Name == type).Codec ?? declared).Members,
-            old,
-            current
-        );
+        var actual = declared.Derived.FirstOrDefault(derived => derived.Name == type).Codec ?? declared;
+        CompareMembers(place, actual.Type, actual.Members, old, current);
         return true;
     }
 
     private void CompareMembers(
         Place place,
+        Type owner,
         MemberSet members,
         (string Name, ReadOnlyMemory<byte> Bytes)[] before,
         (string Name, ReadOnlyMemory<byte> Bytes)[] after
     )
     {
+        // Removals come first, because a new member may have the name of a retired id.
+        foreach (var key in members.Retired.Where(key => !Find(before, key).IsEmpty))
+        {
+            var name = new SchemaStore(State, grain.Transaction.Classes).NameOfRetired(grain.Class, owner, key);
+            _changes.Add(StoredChange.Removed(place.Below(name).Name) with { Key = place.Key });
+        }
+
         for (var i = 0; i < members.Members.Length; i++)
         {
             var member = members.Members[i];
-            CompareValue(
-                place.Below(member.Name),
-                members.FieldCodecs[i],
-                Find(before, member.StoredName),
-                Find(after, member.StoredName)
-            );
+            // A value from before the member had an id has its name.
+            var old = Find(before, member.StoredName) is { IsEmpty: false } stored ? stored : Find(before, member.Name);
+            CompareValue(place.Below(member.Name), members.FieldCodecs[i], old, Find(after, member.StoredName));
         }
     }
 
@@ -228,12 +289,23 @@ internal sealed class GrainDiff(GrainActivation grain)
             || !HasIds.GetValue(codec, FindIds).Value
         )
             return new(stored.ToArray());
+        return new(
+            WithOwnBudget(() =>
+            {
+                var value = grain.Transaction.Reader.ReadStored(codec, stored, ValueUse.State, grain.StateName);
+                return ValueWriter.Encode(codec, value, ValueUse.Record, grain.StateName);
+            })
+        );
+    }
+
+    /// <summary>Encodes without taking the call's steps. The work still delays the client's later calls.</summary>
+    private byte[] WithOwnBudget(Func<byte[]> encode)
+    {
         var own = new CallBudget();
         var outer = GrainMeter.Use(own);
         try
         {
-            var value = grain.Transaction.Reader.ReadStored(codec, stored, ValueUse.State, grain.StateName);
-            return new(ValueWriter.Encode(codec, value, ValueUse.Record, grain.StateName));
+            return encode();
         }
         finally
         {

@@ -7,8 +7,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Writes and reads the histories of grains (ADR 0078).</summary>
 internal sealed class HistoryFeature : CallFeature
 {
-    private const string PeriodsKey = "~history-classes";
-
     private static readonly (HistoryParts Part, GrainData Right)[] Rights =
     [
         (HistoryParts.Values, GrainData.State),
@@ -21,7 +19,7 @@ internal sealed class HistoryFeature : CallFeature
     public override RowKind[] Rows =>
         [
             new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
-            new(PeriodsKey, OnImport.Copy),
+            new(HistoryStore.ClassesKey, OnImport.Copy),
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
         ];
 
@@ -112,10 +110,37 @@ internal sealed class HistoryFeature : CallFeature
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
         grain.History is null ? [] : paths.Select(HistoryStore.Predict);
 
+    /// <summary>Reads the events of all entries, because a history keeps them long after their log has dropped them.</summary>
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var grain in check.Classes.All.Where(grain => !check.Losses.ContainsKey(grain.Name)))
+        {
+            var losses =
+                from row in check.State.RangeBytes($"{HistoryStore.Prefix}{grain.Name}/")
+                where HistoryStore.IsEntry(row.Key)
+                from kept in check.State.Decode<StoredEntry>(row.Bytes).Events
+                let published = new StoredEvent(default, default, Key: "", kept.Name, kept.Data, kept.Namespace)
+                let loss = EventFeature.FindLoss(check, grain, published)
+                where loss is not null
+                select $"The history of {GrainPath.OfPrefix(row.Key[HistoryStore.Prefix.Length..])} would have an unreadable event. {loss} See 'pbft docs grain-changes events-and-waiting-work'.";
+            if (losses.FirstOrDefault() is { } first)
+                check.Losses.Add(grain.Name, first);
+        }
+    }
+
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
-        if (key == PeriodsKey)
+        if (key == HistoryStore.ClassesKey)
+        {
+            if (
+                HistoryStore
+                    .ReadClasses(check.State)
+                    .Exists(static one => one.Days is < 0 or > KeepHistoryAttribute.MaxDays)
+            )
+                return "its days are out of range.";
             ReadPeriods(check.State, check.Classes).Save(check.State);
+        }
+
         return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
             ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(
                 key,
@@ -125,7 +150,13 @@ internal sealed class HistoryFeature : CallFeature
     }
 
     private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes) =>
-        new(state, PeriodsKey, classes, static grain => grain.History is not null);
+        new(
+            state,
+            HistoryStore.ClassesKey,
+            classes,
+            static grain => grain.History is not null,
+            static grain => grain.History?.Days
+        );
 
     /// <summary>Reads a page, with the parts that the caller may see.</summary>
     private GrainHistoryPage Read(BuiltInCall call)

@@ -5,8 +5,12 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Follows one activation of a grain that keeps its history, and appends the entry when the grain has been saved.</summary>
 /// <remarks>The entry is written inside the call's savepoint, so it is rolled back with the call.</remarks>
-internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feature) : IEventRecorder
+internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feature) : IEventRecorder, IReadRecorder
 {
+    /// <summary>The <see cref="HistoryEntry.Method"/> of what an upgrade has changed without running a method.</summary>
+    private const string Conversion = "$convert";
+
+    private readonly GrainDiff _diff = new(grain);
     private readonly Savepoint _start = grain.Transaction.State.Save();
     private readonly (string Name, ReadOnlyMemory<byte> Bytes)[] _before = [.. grain.Record.Members];
     private readonly List<StoredHistoryEvent> _events = [];
@@ -15,6 +19,12 @@ internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feat
 
     public void OnPublished(StoredEvent published, EventPosition position) =>
         _events.Add(new(position.Index, published.Name, published.Namespace, published.Data));
+
+    public void OnRead(string key, Codec codec, ReadOnlyMemory<byte> stored, object? value)
+    {
+        if (grain.Transaction.Call?.Ordered is not null) // any other call stores nothing
+            _diff.NoteConversion(key, codec, stored, value);
+    }
 
     public void OnErased(bool hadEntries)
     {
@@ -26,8 +36,10 @@ internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feat
     public void Append(Invocation call)
     {
         var transaction = grain.Transaction;
-        var changes = grain.IsDeleted ? [] : new GrainDiff(grain).Compare(_before, _start);
+        var (converted, changes) = grain.IsDeleted ? ([], []) : _diff.Compare(_before, _start);
         var isDeleted = grain.IsDeleted && grain.Exists;
+        if (converted is not [] && !_isErasing)
+            Write(HistoryFeature.CreateEntry(transaction, Conversion, converted).AsUpgrade());
         if (changes is [] && _events is [] && !isDeleted && !_hasErasedEntries)
             return;
         var isError = call is CallbackInvocation && transaction.Work is StreamItem { Error: not null };
@@ -44,18 +56,17 @@ internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feat
             Notes =
                 entry.Notes | (isDeleted ? HistoryNotes.Deleted : 0) | (_isErasing ? HistoryNotes.ErasedHistory : 0),
         };
+        Write(entry);
+    }
+
+    private void Write(StoredEntry entry)
+    {
+        var transaction = grain.Transaction;
         var written = transaction.State.BytesWritten;
         var period = feature.PeriodOf(transaction, grain.Class);
-        if (
-            new HistoryStore(transaction.State, grain.Path).Append(
-                entry,
-                period,
-                grain.Class.History!.Days,
-                grain.Exists
-            )
-        )
+        var isFirst = new HistoryStore(transaction.State, grain.Path).Append(entry, period, grain.Exists);
+        if (isFirst && grain.Class.History!.Days > 0)
             transaction.Ordered.Effects |= OperationEffects.Scheduled;
-        written = transaction.State.BytesWritten - written;
-        feature.Charge(transaction, written);
+        feature.Charge(transaction, transaction.State.BytesWritten - written);
     }
 }

@@ -9,10 +9,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Erased">See <see cref="GrainHistoryPage.ErasedThrough"/>.</param>
 /// <param name="Expired">See <see cref="GrainHistoryPage.ExpiredThrough"/>.</param>
 /// <param name="Period">The class's period (<see cref="ClassPeriods"/>) at the newest entry.</param>
-/// <param name="Days">The <see cref="KeepHistoryAttribute.Days"/> at the newest entry.</param>
-/// <param name="Due">When the <see cref="HistorySweeper"/> will expire entries, in microseconds; 0 for never.</param>
-[StoredAsArray]
-internal readonly record struct HistoryHeader(long Last, long Erased, long Expired, int Period, int Days, long Due)
+[StoredAsArray(Removed = 2)]
+internal readonly record struct HistoryHeader(long Last, long Erased, long Expired, int Period)
 {
     /// <summary>The number of the oldest entry that is kept, or else of the next entry.</summary>
     public long First => Math.Max(Erased, Expired) + 1;
@@ -27,6 +25,7 @@ internal readonly record struct HistoryHeader(long Last, long Erased, long Expir
 internal sealed class HistoryStore(ServiceState state, GrainPath subject)
 {
     public const string Prefix = "~history/";
+    public const string ClassesKey = "~history-classes";
 
     private const int MaxPageBytes = 64 << 10;
 
@@ -34,6 +33,9 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
 
     /// <summary>The default if the subject has never had an entry.</summary>
     public HistoryHeader Header => state.Get<HistoryHeader>(_header);
+
+    /// <summary>Reads the stored retention of each class that has ever kept a history.</summary>
+    public static List<ClassPeriod> ReadClasses(ServiceState state) => state.Get<List<ClassPeriod>>(ClassesKey) ?? [];
 
     /// <summary>True for the key of an entry of any history.</summary>
     public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal) && !key.EndsWith('/');
@@ -50,10 +52,11 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     }
 
     /// <param name="existed">True if the subject existed before the call.</param>
-    /// <returns>True if the sweeper has new work.</returns>
-    public bool Append(StoredEntry call, int period = 0, int days = 0, bool existed = false)
+    /// <returns>True if the history had no entries, so that the sweeper may have new work.</returns>
+    public bool Append(StoredEntry call, int period = 0, bool existed = false)
     {
         var header = Header;
+        var wasEmpty = header.First > header.Last;
         foreach (var entry in call.Split())
         {
             var followsGap = header.Last == 0 ? existed : header.Period != period;
@@ -64,15 +67,16 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             );
         }
 
-        var reschedules = header.Days != days || (days > 0 && header.Due == 0);
-        state.Put(_header, reschedules ? Reschedule(header with { Days = days }) : header);
-        return reschedules;
+        state.Put(_header, header);
+        if (wasEmpty)
+            Schedule(call.Time);
+        return wasEmpty;
     }
 
     /// <summary>Gets the time of the entry that is so many places before the newest; null if none is kept there.</summary>
     public Instant? FindTime(long beforeLast) =>
         Header is var header && header.Last - beforeLast >= header.First
-            ? new Instant(state.Decode<StoredEntry>(Load(header, header.Last - beforeLast)).Time)
+            ? new Instant(TimeOf(header, header.Last - beforeLast))
             : null;
 
     /// <summary>Hides all entries at once, however many there are. Returns false if there were none.</summary>
@@ -81,24 +85,30 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         var header = Header;
         if (header.First > header.Last)
             return false;
+        state.Delete(HistorySweeper.KeyOf(subject, TimeOf(header, header.First)));
         state.DeletePrefix(EntriesOf(_header, header));
-        state.Put(_header, Reschedule(header with { Erased = header.Last }));
+        state.Put(_header, header with { Erased = header.Last });
         return true;
     }
 
     /// <summary>Deletes the oldest entries while they have expired, and returns the rest of a budget of bytes.</summary>
-    public int Expire(Instant now, int budget, GrowthCounters growth)
+    public int Expire(Instant now, int days, int budget, GrowthCounters growth)
     {
         var (header, size) = (Header, state.Size);
         string? member = null;
+        state.DeleteExisting(
+            HistorySweeper.KeyOf(subject, TimeOf(header, header.First)),
+            "the sweeper knows a history"
+        );
         while (
             budget > 0
             && header.First <= header.Last
             && Load(header, header.First) is var oldest
-            && ExpiryOf(oldest, header) <= now.Microseconds
+            && state.Decode<StoredEntry>(oldest) is var entry
+            && HistorySweeper.ExpiryOf(entry.Time, days) <= now.Microseconds
         )
         {
-            member = state.Decode<StoredEntry>(oldest).Member;
+            member = entry.Member;
             state.Delete(KeyOf(header, header.First));
             growth.Add(member, state.Size - size);
             size = state.Size;
@@ -106,7 +116,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             budget -= Work.SeekBytes + oldest.Length;
         }
 
-        state.Put(_header, Reschedule(header));
+        Save(header);
         growth.Add(member, state.Size - size);
         return budget;
     }
@@ -158,13 +168,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     {
         var header = Header;
         if (
-            header
-                is not {
-                    Last: > 0 and <= WireLimits.MaxNumber,
-                    Erased: >= 0,
-                    Expired: >= 0,
-                    Days: >= 0 and <= KeepHistoryAttribute.MaxDays
-                }
+            header is not { Last: > 0 and <= WireLimits.MaxNumber, Erased: >= 0, Expired: >= 0 }
             || Math.Max(header.Erased, header.Expired) > header.Last
         )
             return $"the header {_header} is missing, or its numbers are out of range.";
@@ -188,7 +192,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
                 onUser(user);
         }
 
-        state.Put(_header, Reschedule(header with { Due = 0 }));
+        Save(header);
         return null;
     }
 
@@ -218,17 +222,22 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             _ => (header.First, Math.Clamp(query.After ?? long.MaxValue, header.First, header.Last + 1) - 1),
         };
 
-    /// <summary>Entries expire at full hours, so that a busy class does not keep the silos polling.</summary>
-    private long ExpiryOf(ReadOnlyMemory<byte> entry, HistoryHeader header) =>
-        (((state.Decode<StoredEntry>(entry).Time / TimeSpan.MicrosecondsPerHour) + 1) * TimeSpan.MicrosecondsPerHour)
-        + (header.Days * TimeSpan.MicrosecondsPerDay);
-
-    private HistoryHeader Reschedule(HistoryHeader header)
+    /// <summary>Writes the header of a history that the sweeper has no row for.</summary>
+    private void Save(HistoryHeader header)
     {
-        var due = header.Days > 0 && header.First <= header.Last ? ExpiryOf(Load(header, header.First), header) : 0;
-        new HistorySweeper(state).MoveExpiry(subject, header.Due, due);
-        return header with { Due = due };
+        state.Put(_header, header);
+        if (header.First <= header.Last)
+            Schedule(TimeOf(header, header.First));
     }
+
+    /// <summary>Tells the sweeper the time of the oldest entry. The history of a built-in subject never expires.</summary>
+    private void Schedule(long time)
+    {
+        if (subject.Name is not ['~', ..])
+            state.PutBytes(HistorySweeper.KeyOf(subject, time), [0]);
+    }
+
+    private long TimeOf(HistoryHeader header, long number) => state.Decode<StoredEntry>(Load(header, number)).Time;
 
     private ReadOnlyMemory<byte> Load(HistoryHeader header, long number)
     {

@@ -4,40 +4,66 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Deletes expired entries of histories, after a batch with a poll. Its rows are sorted by their due time.</summary>
-internal sealed class HistorySweeper(ServiceState state) : BatchFeature
+/// <summary>Deletes expired entries of histories, after a batch with a poll.</summary>
+/// <remarks>
+/// Each grain that has entries has one row, and a class's rows are sorted by the hour of their oldest entries. No row
+/// depends on the retention, so an upgrade changes that for all grains with one write.
+/// </remarks>
+/// <param name="classes">Only for asking for a poll. What expires follows from the state alone.</param>
+internal sealed class HistorySweeper(ServiceState state, GrainClasses classes) : BatchFeature
 {
     public const string Prefix = "~history-due/";
 
-    public override long? NextDue(MemberKeys members) => FindFirst()?.Due;
+    private Instant _notBefore;
 
-    /// <summary>Follows a change of <see cref="HistoryHeader.Due"/>.</summary>
-    public void MoveExpiry(GrainPath subject, long from, long to)
-    {
-        if (from != 0)
-            state.DeleteExisting(KeyOf(from, subject), "the expiry of a history is scheduled");
-        if (to != 0)
-            state.PutBytes(KeyOf(to, subject), [0]);
-    }
+    /// <summary>The key of the row of a grain whose oldest entry has this time, in microseconds.</summary>
+    public static string KeyOf(GrainPath grain, long time) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Prefix}{grain.Name}/{time / TimeSpan.MicrosecondsPerHour:D8}/{grain.Key}"
+        );
+
+    /// <summary>Entries expire at full hours, so that a busy class does not keep the silos polling.</summary>
+    public static long ExpiryOf(long time, int days) =>
+        (((time / TimeSpan.MicrosecondsPerHour) + 1) * TimeSpan.MicrosecondsPerHour)
+        + (days * TimeSpan.MicrosecondsPerDay);
+
+    public override void OnRestored() => _notBefore = default;
+
+    /// <remarks>Nobody may call after an upgrade, so a poll must store a new retention.</remarks>
+    public override long? NextDue(MemberKeys members) =>
+        HistoryStore
+            .ReadClasses(state)
+            .Min(stored =>
+                classes.Find(stored.Grain)?.History is { } history && history.Days != stored.Days
+                    ? _notBefore.Microseconds
+                    : FindFirst(stored)?.Due
+            );
 
     public override OperationEffects EndBatch(OperationEffects effects, Instant now)
     {
+        // The delay keeps a silo that was upgraded before the others from polling without a pause.
+        _notBefore = now.Plus(TimeSpan.FromSeconds(1));
+        if (!effects.HasFlag(OperationEffects.Polled))
+            return OperationEffects.None;
+
         var budget = SweepBytes;
-        while (
-            effects.HasFlag(OperationEffects.Polled)
-            && budget > 0
-            && FindFirst() is var (due, grain)
-            && due <= now.Microseconds
-        )
-            budget = new HistoryStore(state, grain).Expire(now, budget, Growth) - Work.SeekBytes;
+        foreach (var stored in HistoryStore.ReadClasses(state))
+        {
+            while (budget > 0 && FindFirst(stored) is var (due, grain) && due <= now.Microseconds)
+                budget =
+                    new HistoryStore(state, grain).Expire(now, stored.Days!.Value, budget, Growth) - Work.SeekBytes;
+        }
+
         return budget < SweepBytes ? OperationEffects.RanScheduled : OperationEffects.None;
     }
 
-    private static string KeyOf(long due, GrainPath grain) =>
-        string.Create(CultureInfo.InvariantCulture, $"{Prefix}{due:D19}/{grain}");
-
-    private (long Due, GrainPath Grain)? FindFirst() =>
-        state.Keys(Prefix).FirstOrDefault()?.Split('/', 3) is [var due, var name, var key]
-            ? (long.Parse(due, CultureInfo.InvariantCulture), new(name, key))
+    private (long Due, GrainPath Grain)? FindFirst(ClassPeriod stored) =>
+        stored.Days is int days and > 0
+        && state.Keys($"{Prefix}{stored.Grain}/").FirstOrDefault()?.Split('/', 2) is [var hour, var key]
+            ? (
+                ExpiryOf(long.Parse(hour, CultureInfo.InvariantCulture) * TimeSpan.MicrosecondsPerHour, days),
+                new(stored.Grain, key)
+            )
             : null;
 }

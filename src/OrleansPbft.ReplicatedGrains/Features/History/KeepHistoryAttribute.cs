@@ -17,8 +17,8 @@ public sealed class KeepHistoryAttribute : Attribute
     internal const int MaxDays = 36_500;
 
     /// <summary>
-    /// After how many days an entry expires, up to 36,500. The default of 0 keeps entries for ever. A new value reaches
-    /// the entries of a grain when that grain next changes.
+    /// After how many days an entry expires, up to 36,500. The default of 0 keeps entries for ever. After an upgrade, a
+    /// new value also applies to all existing entries.
     /// </summary>
     public int Days { get; set; }
 }

@@ -33,6 +33,16 @@ internal sealed record StoredEntry(
     /// <summary>The JSON around a change or an event, with its digest or its position.</summary>
     public const int JsonBytesPerDetail = 128;
 
+    /// <summary>Attributes the entry to an upgrade, and not to whoever has begun its transaction.</summary>
+    public StoredEntry AsUpgrade() =>
+        this with
+        {
+            Cause = HistoryCause.Upgrade,
+            Source = null,
+            Caller = null,
+            Notes = Notes & ~HistoryNotes.CallerRevoked,
+        };
+
     /// <summary>Divides the entry into entries that each fit into a result.</summary>
     public IEnumerable<StoredEntry> Split()
     {

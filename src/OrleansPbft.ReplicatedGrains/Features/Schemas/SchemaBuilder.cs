@@ -220,6 +220,7 @@ internal sealed class SchemaBuilder
         {
             Name = NameOf(codec.Type),
             Bases = bases is [] ? null : string.Join(',', bases),
+            Source = codec.Type,
             Children =
             [
                 .. members.Members.Zip(members.Children, DescribeMember),

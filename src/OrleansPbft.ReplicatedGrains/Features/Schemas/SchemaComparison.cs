@@ -85,6 +85,19 @@ internal sealed class SchemaComparison
         owner.Children.AddRange(sorted);
     }
 
+    /// <summary>A stored value has only the id of a retired member, but a history must name that member when it goes.</summary>
+    private static void KeepRetiredNames(SchemaLine old, SchemaLine now)
+    {
+        foreach (var (index, line) in now.Children.ToArray().Index())
+        {
+            if (
+                line.Kind == SchemaKind.Retired
+                && (old.Find(SchemaKind.Member, line.Key) ?? old.Find(line.Kind, line.Key)) is { } was
+            )
+                now.Children[index] = new(line.Kind, line.Key) { Name = was.Name, Json = was.Json };
+        }
+    }
+
     private void Conflict(Place place, string problem)
     {
         Conflicts.Add($"{place.Path} {problem}");
@@ -285,6 +298,7 @@ internal sealed class SchemaComparison
                 Risk(place, $"no longer retires '{key}'. Keep {RetirementOf(key)} on its class.");
         }
 
+        KeepRetiredNames(old, now);
         foreach (var member in now.All(SchemaKind.Member))
             CompareDefault(predecessors.GetValueOrDefault(member), member, place.Of(member));
         if (

@@ -85,7 +85,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
         set => _properties["default"] = value;
     }
 
-    /// <summary>An enum's type, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>
+    /// <summary>The type of a class or an enum, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>
     public object? Source { get; init; }
 
     /// <summary>True for a state or a durable collection.</summary>

@@ -9,6 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="After">The row that replaces it.</param>
 /// <param name="Slots">The messages that <paramref name="After"/> describes.</param>
 /// <param name="Changed">The members of the grain's record whose schema has changed.</param>
+/// <param name="Classes">The classes that <paramref name="After"/> describes.</param>
 internal sealed record SchemaUpdate(
     byte[] Before,
     byte[] After,
@@ -16,7 +17,8 @@ internal sealed record SchemaUpdate(
     string[] Changed,
     IReadOnlyList<string> Conflicts,
     string? BlockingConflict,
-    IReadOnlyList<EnumChange> Enums
+    IReadOnlyList<EnumChange> Enums,
+    SchemaLine[] Classes
 )
 {
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
@@ -42,6 +44,14 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 
     /// <summary>True if a class has a <see cref="SchemaComparison.BlockingConflict"/>.</summary>
     public bool IsBlocked(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).BlockingConflict is not null;
+
+    /// <summary>Gets the last name of a retired member; its key if no schema has had that member.</summary>
+    public string NameOfRetired(GrainClass grain, Type owner, string key) =>
+        Array
+            .Find(GetUpdate(new(grain), RowOf(grain)).Classes, line => owner.Equals(line.Source))
+            ?.Find(SchemaKind.Retired, key)
+            ?.Json
+        ?? key;
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
@@ -194,13 +204,14 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                     : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],
                 comparison.Conflicts,
                 comparison.BlockingConflict,
-                comparison.Enums
+                comparison.Enums,
+                [.. schema.All(SchemaKind.Class)]
             );
         }
         catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
         {
             var conflict = $"{use.Grain.SchemaKey} cannot be used. {malformed.Message}";
-            return new(row.ToArray(), [], [], [], [conflict], conflict, []);
+            return new(row.ToArray(), [], [], [], [conflict], conflict, [], []);
         }
         finally
         {

@@ -9,7 +9,7 @@ import { linkToGrain } from './routes.js';
 import { isRecord, showKey, showText, showValue } from './values.js';
 
 const pageSize = 10;
-const causes = { OneWayCall: 'as a one-way call', Reminder: 'for the reminder', StreamItem: 'for an item of the stream', OutboxCallback: 'for the answer to the request' };
+const causes = { OneWayCall: 'as a one-way call', Reminder: 'for the reminder', StreamItem: 'for an item of the stream', OutboxCallback: 'for the answer to the request', Upgrade: 'because of an upgrade' };
 const noteTexts = {
   Deleted: 'The call deleted the grain.',
   ErasedHistory: 'The call erased the earlier history.',
