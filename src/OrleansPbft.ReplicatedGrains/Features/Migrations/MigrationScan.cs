@@ -46,7 +46,7 @@ internal sealed record MigrationScan(
         var store = new MigrationStore(state, grain);
         if (store.Progress is var progress && progress.Scan != Prefix)
             return;
-        if (new SchemaStore(state, transaction.Classes).IsBlocked(grain))
+        if (new SchemaStore(state, transaction.Classes).IsBlocked(grain, transaction.Call!))
         {
             new Reminders(state).Add(base.AfterFailure(now, error: ""));
             return;

@@ -224,8 +224,8 @@ internal sealed class SchemaBuilder
         return new(SchemaKind.Class, key)
         {
             Name = NameOf(codec.Type),
-            Source = members,
             Bases = bases is [] ? null : string.Join(',', bases),
+            Source = codec.Type,
             Children =
             [
                 .. members.Members.Zip(members.Children, DescribeMember),
