@@ -85,7 +85,7 @@ internal static class UpgradeCommand
                     json
                 );
             if (removals is not [] && !consents)
-                throw new InvalidDataException(Removal.Refuse(removals, Remedy));
+                throw new OfflineTaskException(Removal.Refuse(removals, Remedy));
             NextProgram.Save(folder, NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name)));
             return CommandOutput.Done(
                 [

@@ -61,7 +61,7 @@ internal sealed class ReplicatedGrainService(
         set
         {
             field = value;
-            Feature<IndexBacklog>().HasRemovals = () => new RemovedTypes(Values, classes).FindApproved(value) is not null;
+            Array.ForEach(_applier.Features, feature => feature.Removals = value);
         }
     } = RemovalConsent.None;
 

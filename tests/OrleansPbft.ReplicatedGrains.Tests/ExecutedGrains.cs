@@ -15,7 +15,7 @@ internal sealed class ExecutedGrains
 {
     public static readonly ClientId Authority = new(1);
 
-    private readonly Dictionary<ClientId, long> _numbers = [];
+    private Dictionary<ClientId, long> _numbers = [];
     private readonly ReplicatedState[] _states;
     private Instant _sessionStart = new(0);
 
@@ -149,6 +149,16 @@ internal sealed class ExecutedGrains
 
     /// <summary>Makes the first replica forget all that is not in its state.</summary>
     public void RestartFirst() => Assert.True(Service.Restore(Service.State));
+
+    /// <summary>Makes a replica with other classes, which begins with this one's table of the grains.</summary>
+    public ExecutedGrains UpgradeTo(string[] removals, params Type[] grains)
+    {
+        var next = new ExecutedGrains(replicas: 1, State.Options, new ServiceCollection(), grains) { Now = Now };
+        next.Service.Removals = new(removals);
+        Assert.True(next.State.Restore(State.TakeSnapshot()));
+        (next._sessionStart, next._numbers) = (_sessionStart, new(_numbers));
+        return next;
+    }
 
     /// <summary>Advances the time, and gives all clients new sessions.</summary>
     public void Wait(TimeSpan time)

@@ -40,7 +40,8 @@ public sealed class OldVersionTests
     {
         _grains.Import(
             Entry("Wallet/w", """{"$fields":{"0":250,"1":3,"note":"old"},"coupons/":[1,1,0],"profile":{"a":1}}""")
-                + Entry("~entry/Wallet/1/w/coupons/1/x", "1")
+                + Entry("~entry/Wallet/1/w/coupons/1/x", "1"),
+            "*"
         );
 
         Assert.Equal(4, await Wallet.Add(1));

@@ -342,7 +342,7 @@ public sealed partial class SchemaTests : IDisposable
             problem =>
                 AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.Export()))
         );
-        remedied.Import(old.Export());
+        remedied.Import(old.Export(), "*");
         remedied.RunReminders();
 
         Assert.Equal(
@@ -414,7 +414,7 @@ public sealed partial class SchemaTests : IDisposable
         var next = new ReplicatedGrainTester(typeof(Replaced.Clerk));
 
         next.CheckSchema(_file);
-        next.Import(old.Export());
+        next.Import(old.Export(), "*");
         next.RunReminders();
 
         Assert.Equal("""{"$fields":{"net":497}}""", $"{await next.GetStateAsync<Replaced.IClerk>("a", Cancelled)}");
@@ -572,7 +572,7 @@ public sealed partial class SchemaTests : IDisposable
             Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Postponements);
         }
 
-        remedied.Import(TestReplica.Export(service.State));
+        remedied.Import(TestReplica.Export(service.State), "*");
         remedied.Time = old.Time.AddHours(1);
         remedied.RunReminders();
 
@@ -686,7 +686,7 @@ public sealed partial class SchemaTests : IDisposable
     private static ReplicatedGrainTester Upgrade(ReplicatedGrainTester old, Type type)
     {
         var next = TesterOf(type);
-        next.Import(old.Export());
+        next.Import(old.Export(), "*");
         return next;
     }
 

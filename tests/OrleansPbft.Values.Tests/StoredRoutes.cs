@@ -22,7 +22,7 @@ internal sealed class StoredRoutes(Pair<GeneratedProgram> programs, DirectoryInf
         try
         {
             lines = transfer.Cell.Route == Route.Import ? Import(lines, grains, transfer.Key) : lines;
-            tester.Import(lines);
+            tester.Import(lines, "*");
         }
         catch (InvalidDataException refusal)
         {

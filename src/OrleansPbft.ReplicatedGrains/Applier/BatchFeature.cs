@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -14,6 +15,9 @@ internal abstract class BatchFeature
 
     /// <summary>Takes what the feature writes and deletes for a member. What expires is credited to whoever has paid for it.</summary>
     public GrowthCounters Growth { get; } = new();
+
+    /// <summary>The approved removals. Like the classes, they may only decide when the feature asks for a poll.</summary>
+    public RemovalConsent Removals { get; set; } = RemovalConsent.None;
 
     /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }

@@ -27,7 +27,7 @@ internal sealed class ClassPeriods
         string key,
         GrainClasses classes,
         Func<GrainClass, bool> isOn,
-        Func<GrainClass, int?>? daysOf = null
+        Func<GrainClass, ClassPeriod, int?>? daysOf = null
     )
     {
         _key = key;
@@ -36,7 +36,7 @@ internal sealed class ClassPeriods
         {
             var stored = Find(grain);
             var isSwitched = int.IsOddInteger(stored.Period) != isOn(grain);
-            var days = daysOf?.Invoke(grain) ?? stored.Days;
+            var days = daysOf?.Invoke(grain, stored) ?? stored.Days;
             if (!isSwitched && days == stored.Days)
                 continue;
             _periods.Remove(stored);

@@ -43,7 +43,7 @@ internal static class GrainFeatures
             new OutboxBacklog(state, observer),
             new EventEraser(state),
             new HistorySweeper(state, classes),
-            new IndexBacklog(state, classes.Indexes),
+            new IndexBacklog(state, classes),
             new MigrationBacklog(state, classes),
         ];
 

@@ -18,7 +18,7 @@ internal sealed class RemovedTypes(ServiceState state, GrainClasses classes)
     /// <summary>The types that have rows, but no class.</summary>
     public IEnumerable<string> All => Prefixes.SelectMany(NamesAfter).Distinct().Where(IsGone);
 
-    public static string NameOf(string type) => Removal.NameOf("type", type);
+    public static string NameOf(string type) => Removal.NameOf(Removal.Type, type);
 
     /// <summary>The type to which a row belongs; null if its key does not tell.</summary>
     public static string? TypeOf(string key, RowKind? kind) =>

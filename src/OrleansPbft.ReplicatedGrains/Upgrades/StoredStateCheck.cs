@@ -70,7 +70,7 @@ internal sealed class StoredStateCheck(
     )
     {
         consent ??= RemovalConsent.None;
-        var found = Run(classes, saved, options, consent, assumed: consent);
+        var found = Run(classes, saved, options, begun: RemovalConsent.None, assumed: consent);
         return
         [
             .. found.Losses,
@@ -112,16 +112,18 @@ internal sealed class StoredStateCheck(
                 $"The removal {RemovedTypes.NameOf(grain.Name)} is approved, and its rows are not all deleted yet. Try again when they are, or give the new grain type another name.";
     }
 
+    /// <param name="begun">The removals of types that the running replicas carry out, beyond what the state shows.</param>
+    /// <param name="assumed">The removals of types whose data need not be readable.</param>
     private static UpgradePreview Run(
         GrainClasses classes,
         StateTable saved,
         ProtocolOptions? options,
-        RemovalConsent consent,
+        RemovalConsent begun,
         RemovalConsent assumed
     )
     {
         var savepoint = saved.Save();
-        var found = GrainStack.Run(() => Scan(classes, saved, options, consent, assumed));
+        var found = GrainStack.Run(() => Scan(classes, saved, options, begun, assumed));
         saved.RollbackTo(savepoint);
         return found;
     }
@@ -130,7 +132,7 @@ internal sealed class StoredStateCheck(
         GrainClasses classes,
         StateTable saved,
         ProtocolOptions? options,
-        RemovalConsent consent,
+        RemovalConsent begun,
         RemovalConsent assumed
     )
     {
@@ -146,7 +148,7 @@ internal sealed class StoredStateCheck(
             GoneTypes = [.. new RemovedTypes(values, classes).All.Where(type => assumed.Allows(RemovedTypes.NameOf(type)))],
         };
         var losses = check.Losses;
-        check.Begin(features, consent);
+        check.Begin(features, begun);
         // All data other than the grains' records, such as entries, has keys that begin with a tilde. Names that begin
         // outside of ASCII come after those.
         var records = values
@@ -266,7 +268,7 @@ internal sealed class StoredStateCheck(
             {
                 if (member.EndsWith('/'))
                     Retired.Add(RetiredValues.States, name, CollectionHeader.Parse(bytes).Count);
-                else
+                else if (!stored.StartsWith(GrainRecord.Default, StringComparison.Ordinal))
                     Retired.Add(RetiredValues.States, name, bytes);
                 continue;
             }

@@ -51,8 +51,7 @@ internal sealed class ClusterConfiguration
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
         Program = Named(Setting.Program);
-        Removals = new(Named(Setting.Removal).Keys.Select(static name => name[Setting.Removal.Length..]));
-        Require(!Removals.Allows("*"), "The members approve each removal by its name.");
+        Removals = ReadRemovals();
         if (Settings.ContainsKey(Setting.RecoveredFrom))
         {
             Text(Setting.RecoveredFrom);
@@ -329,6 +328,20 @@ internal sealed class ClusterConfiguration
             $"Two clients have the key {key.Fingerprint}."
         );
         return clients;
+    }
+
+    /// <remarks>A recovered cluster may adopt a build that still has a type, so that approval holds only for its program.</remarks>
+    private RemovalConsent ReadRemovals()
+    {
+        Require(!Settings.ContainsKey(Setting.Removal + "*"), "The members approve each removal by its name.");
+        return new(
+            from setting in Named(Setting.Removal)
+            let name = setting.Key[Setting.Removal.Length..]
+            where !name.StartsWith($"{Removal.Type}:", StringComparison.Ordinal)
+                || Program.IsEmpty
+                || setting.Value == NextProgram.ApprovalFor(Program)
+            select name
+        );
     }
 
     private RoleAuthorityList ReadRoleAuthority()

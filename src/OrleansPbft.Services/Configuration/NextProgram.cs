@@ -28,15 +28,14 @@ internal static class NextProgram
     }
 
     /// <summary>Adds the settings that approve removals to those of a program.</summary>
-    /// <remarks>Their value names the program, so that each upgrade's proposal shows all of its removals as changes.</remarks>
     public static Dictionary<string, string> WithRemovals(
         IReadOnlyDictionary<string, string> program,
         IEnumerable<string> removals
-    )
-    {
-        var value = $"for {ConfigurationChanges.Of(program).Digest.ToHex()[..8]}";
-        return program.Concat(removals.Select(name => KeyValuePair.Create(Setting.Removal + name, value))).ToDictionary();
-    }
+    ) => program.Concat(removals.Select(name => KeyValuePair.Create(Setting.Removal + name, ApprovalFor(program)))).ToDictionary();
+
+    /// <summary>The value of a removal's setting. It names the program, so each upgrade's proposal shows all its removals.</summary>
+    public static string ApprovalFor(IReadOnlyDictionary<string, string> program) =>
+        $"for {ConfigurationChanges.Of(program).Digest.ToHex()[..8]}";
 
     /// <summary>Finds a removal of a checked build that an upgrade to that build must name, and does not; null for none.</summary>
     public static string? FindOmitted(IReadOnlyDictionary<string, string> checkedBuild, ClusterConfiguration next) =>

@@ -8,6 +8,9 @@ namespace OrleansPbft.Services;
 /// <param name="TouchesData">False if the grain type has stored nothing yet, so that only later calls could be affected.</param>
 internal sealed record Removal(string Name, string Description, bool TouchesData = true)
 {
+    /// <summary>The kind of the removal of a whole grain type.</summary>
+    public const string Type = "type";
+
     public const string Manual = "See 'pbft docs upgrades remove-data'.";
 
     /// <summary>Makes a name that fits a setting and a list with commas.</summary>

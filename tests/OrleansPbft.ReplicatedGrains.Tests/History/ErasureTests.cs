@@ -19,7 +19,7 @@ public sealed class ErasureTests
     private static readonly ClientId Reader = ExecutedGrains.Authority;
 
     // With so few sessions, the table keeps only one that has expired.
-    private readonly ExecutedGrains _grains = new(
+    private ExecutedGrains _grains = new(
         replicas: 3,
         new()
         {
@@ -95,6 +95,63 @@ public sealed class ErasureTests
         AssertEnds(["sessions"], () => _grains.Call(CallOf(nameof(IDossier.Rename), "another") with { Key = "b" }));
         Assert.Equal(["~event/~changes/", "~event/~stream:"], SearchBackup());
         Assert.Equal(["stream", "changes"], SearchReads(feed));
+    }
+
+    [Fact]
+    public void A_removed_type_is_deleted_although_nobody_calls_and_only_if_it_was_named()
+    {
+        _grains.Call(CallOf(nameof(IDossier.File), Marker, Marker, 0));
+        _grains.Call(CallOf(nameof(IDossier.Move), Marker, 100_000));
+        for (var i = 0; i < 10; i++)
+        {
+            _grains.Call(CallOf(nameof(IDossier.Announce), Marker, 17) with { Key = Marker + i });
+            _grains.Call(CallOf(nameof(IDossier.Schedule), "item") with { Key = Marker + i });
+        }
+
+        _grains.RunScheduled();
+        string[] planted =
+        [
+            "Dossier/", "~entry/", "~event-last/", "~event-of/", "~event/", "~history-due/", "~history/", "~reminder/",
+            "~subscriber/", "~subscription/",
+        ];
+        _grains = _grains.UpgradeTo(["type:Other"], typeof(RemovalTests.Plain.Badge));
+        _grains.Poll();
+        Assert.Empty(planted.Except(SearchBackup()));
+
+        _grains = _grains.UpgradeTo(["type:Dossier"], typeof(RemovalTests.Plain.Badge));
+        _grains.RunScheduled();
+        Assert.Empty(planted.Intersect(SearchBackup()));
+        _grains.Wait(TimeSpan.FromMinutes(3)); // the requests of the outbox end
+        _grains.RunScheduled();
+
+        Assert.Equal([ILedger.ServiceName, "~event/~changes/", "~event/~stream:"], SearchBackup());
+        Assert.Empty(new Reminders(_grains.Service.Values).All);
+        Assert.Contains(
+            "A removed grain type Dossier has published stream items",
+            Assert.Single(_grains.UpgradeTo([], typeof(Dossier)).Service.Preview(_grains.Service.State).Losses)
+        );
+    }
+
+    [Fact]
+    public void Retired_values_are_deleted_although_nobody_calls_and_only_if_they_were_named()
+    {
+        string[] removals = ["field:Badge.0", "member:Badge.Visit.reason", "state:Badge.notes"];
+        _grains = _grains.UpgradeTo([], typeof(RemovalTests.First.Badge));
+        _grains.Call(ExecutedGrains.CallOf<RemovalTests.First.Badge>("Issue", Marker));
+        foreach (var missing in removals)
+        {
+            _grains = _grains.UpgradeTo([.. removals.Except([missing])], typeof(RemovalTests.Second.Badge));
+            _grains.Poll();
+            var refusal = _grains.Submit(Reader, ExecutedGrains.CallOf<RemovalTests.First.Badge>("Issue", "").Encode());
+            Assert.Contains($"the removal {missing} is not approved", Encoding.UTF8.GetString(refusal[0].Data.Span));
+            Assert.Equal(3, TestReplica.Export(_grains.Service.State).Split(Marker).Length - 1);
+        }
+
+        _grains = _grains.UpgradeTo(removals, typeof(RemovalTests.Second.Badge));
+        _grains.Wait(TimeSpan.FromMinutes(1));
+        _grains.RunScheduled();
+
+        Assert.Equal([ILedger.ServiceName], SearchBackup());
     }
 
     [Fact]

@@ -247,7 +247,7 @@ public sealed class HistoryStorageTests
     private static ReplicatedGrainTester Start(Type version, string lines)
     {
         var grains = new ReplicatedGrainTester(version);
-        grains.Import(lines);
+        grains.Import(lines, "*");
         return grains;
     }
 

@@ -135,7 +135,7 @@ public sealed class HistoryUpgradeTests
     private static ReplicatedGrainTester Start(Type version, string lines)
     {
         var grains = new ReplicatedGrainTester(version);
-        grains.Import(lines);
+        grains.Import(lines, "*");
         grains.SignInAs("visitor");
         return grains;
     }

@@ -217,7 +217,7 @@ public sealed class MigrationTests
     internal static ReplicatedGrainTester Upgrade<TGrain>(ReplicatedGrainTester old)
     {
         var tester = new ReplicatedGrainTester(typeof(TGrain), typeof(Till)) { Time = old.Time };
-        tester.Import(old.Export());
+        tester.Import(old.Export(), "*");
         return tester;
     }
 

@@ -18,9 +18,9 @@ internal sealed class HistoryFeature : CallFeature
 
     public override RowKind[] Rows =>
         [
-            new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
+            new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored) { IsByType = true },
             new(HistoryStore.ClassesKey, OnImport.Copy),
-            new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
+            new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
         ];
 
     /// <summary>Appends to the history of a built-in subject. Nothing erases such a history, and it never expires.</summary>
@@ -90,7 +90,17 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes).Save(call.State);
+    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
+
+    /// <summary>Forgets the type's retention, so that a later type of its name has its own.</summary>
+    public override bool TryDeleteOneOf(RunningCall call, string type)
+    {
+        var periods = HistoryStore.ReadClasses(call.State);
+        if (periods.RemoveAll(stored => stored.Grain == type) == 0)
+            return false;
+        call.State.Put(HistoryStore.ClassesKey, periods);
+        return true;
+    }
 
     public override void OnLoaded(GrainActivation grain)
     {
@@ -118,15 +128,23 @@ internal sealed class HistoryFeature : CallFeature
             var losses =
                 from row in check.State.RangeBytes($"{HistoryStore.Prefix}{grain.Name}/")
                 where HistoryStore.IsEntry(row.Key)
+                let path = GrainPath.OfPrefix(row.Key[HistoryStore.Prefix.Length..])
                 from kept in check.State.Decode<StoredEntry>(row.Bytes).Events
-                let published = new StoredEvent(default, default, Key: "", kept.Name, kept.Data, kept.Namespace)
+                let published = new StoredEvent(default, default, path.Key, kept.Name, kept.Data, kept.Namespace)
                 let loss = EventFeature.FindLoss(check, grain, published)
                 where loss is not null
-                select $"The history of {GrainPath.OfPrefix(row.Key[HistoryStore.Prefix.Length..])} would have an unreadable event. {loss} See 'pbft docs grain-changes events-and-waiting-work'.";
+                select $"The history of {path} would have an unreadable event. {loss} See 'pbft docs grain-changes events-and-waiting-work'.";
             if (losses.FirstOrDefault() is { } first)
                 check.Losses.Add(grain.Name, first);
         }
     }
+
+    public override IEnumerable<Removal> FindRemovals(StoredStateCheck check) =>
+        from stored in HistoryStore.ReadClasses(check.State)
+        join grain in check.Classes.All on stored.Grain equals grain.Name
+        let retention = new Retention(grain, stored)
+        where retention.IsShorter
+        select retention.Describe(check.State);
 
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
@@ -149,13 +167,13 @@ internal sealed class HistoryFeature : CallFeature
             : null;
     }
 
-    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes) =>
+    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes, RemovalConsent? consent = null) =>
         new(
             state,
             HistoryStore.ClassesKey,
             classes,
             static grain => grain.History is not null,
-            static grain => grain.History?.Days
+            (grain, stored) => new Retention(grain, stored).DaysWith(consent ?? RemovalConsent.None)
         );
 
     /// <summary>Reads a page, with the parts that the caller may see.</summary>

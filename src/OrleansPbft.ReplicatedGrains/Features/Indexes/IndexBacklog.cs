@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Counts the unindexed grains, and asks for the polls that begin a fill or delete a removed type, because nobody may call.</summary>
 /// <remarks>It writes nothing, so it may compare the state with the classes.</remarks>
-internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : BatchFeature
+internal sealed class IndexBacklog(ServiceState state, GrainClasses classes) : BatchFeature
 {
     private long _unindexed;
     private Instant _notBefore;
@@ -13,13 +13,10 @@ internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : B
     /// <inheritdoc cref="IBacklogSource.UnindexedGrains"/>
     public long Unindexed => Volatile.Read(ref _unindexed);
 
-    /// <summary>Tells whether a removed grain type has rows that may be deleted; null if no removal is approved.</summary>
-    public Func<bool>? HasRemovals { get; set; }
-
     public override void OnRestored()
     {
         (_notBefore, _hasNoRemovals) = (default, false);
-        Volatile.Write(ref _unindexed, catalog.CountUnindexed(state));
+        Volatile.Write(ref _unindexed, classes.Indexes.CountUnindexed(state));
     }
 
     public override OperationEffects EndBatch(OperationEffects effects, Instant now)
@@ -29,7 +26,7 @@ internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : B
 
         // A fill runs in polls, and any call may repair a grain.
         if (effects.HasFlag(OperationEffects.Polled) || Unindexed > 0)
-            Volatile.Write(ref _unindexed, catalog.CountUnindexed(state));
+            Volatile.Write(ref _unindexed, classes.Indexes.CountUnindexed(state));
         return NeedsPoll() ? OperationEffects.Scheduled : OperationEffects.None;
     }
 
@@ -37,7 +34,7 @@ internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : B
 
     private bool NeedsPoll()
     {
-        _hasNoRemovals = _hasNoRemovals || HasRemovals?.Invoke() != true;
-        return !_hasNoRemovals || catalog.NeedsFill(state);
+        _hasNoRemovals = _hasNoRemovals || new RemovedTypes(state, classes).FindApproved(Removals) is null;
+        return !_hasNoRemovals || classes.Indexes.NeedsFill(state);
     }
 }

@@ -68,10 +68,13 @@ internal sealed class IndexFeature : CallFeature
     {
         foreach (var grain in check.Classes.All.Where(static grain => grain.Indexes is not []))
         {
-            foreach (var index in grain.Indexes.Where(index => check.Classes.Indexes.Open(check.State, index) is null))
-                check.Work.Add(
-                    $"It fills the index {index} with {Removal.DescribeCount(check.State.Keys($"{grain.Name}/").LongCount(), "grain")}. Until then, its queries fail."
-                );
+            check.Work.AddRange(
+                from index in grain.Indexes
+                where check.Classes.Indexes.Open(check.State, index) is null
+                let count = check.State.Keys($"{grain.Name}/").LongCount()
+                where count > 0
+                select $"It fills the index {index} with {Removal.DescribeCount(count, "grain")}. Until then, its queries fail."
+            );
             foreach (
                 var key in check.State.Keys($"{grain.Name}/").TakeWhile(_ => !check.Losses.ContainsKey(grain.Name))
             )

@@ -30,6 +30,23 @@ internal sealed class MigrationFeature : CallFeature
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name == nameof(GrainCall.GetMigrationStatus) ? ServiceJson.Encode(GetStatus(call)) : null;
 
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var grain in check.Classes.All.Where(grain => grain.Version > 0 && !check.Losses.ContainsKey(grain.Name)))
+        {
+            var versions = check
+                .State.RangeBytes($"{grain.Name}/")
+                .CountBy(static row => new GrainRecord(row.Bytes).Version)
+                .ToArray();
+            check.Work.AddRange(
+                from migration in grain.Migrations
+                let count = versions.Sum(version => version.Key < migration.Number ? version.Value : 0)
+                where count > 0
+                select $"It runs the {migration} for {Removal.DescribeCount(count, "grain")}."
+            );
+        }
+    }
+
     /// <summary>Leaves out a scan, because the new cluster scans all grains again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
         kind.Prefix == Reminders.ByTime && GrainImport.IsOfType(value, MigrationScan.Kind);

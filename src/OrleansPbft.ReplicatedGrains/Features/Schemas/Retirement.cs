@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A key that a class retires, and that its recorded schema does not retire yet.</summary>
 /// <param name="Name">The name of its <see cref="Removal"/>. Several keys can share one.</param>
-/// <param name="Owner">See <see cref="RetiredValues"/>.</param>
+/// <param name="Owner">The class that retires a member, or else <see cref="RetiredValues.States"/> or <see cref="RetiredValues.Events"/>.</param>
 /// <param name="Former">The name that the key had in the earlier code; null if that is unknown.</param>
 internal sealed record Retirement(string Name, object Owner, string Key, string? Former = null)
 {
@@ -32,7 +32,7 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
                 .Select(static pair => pair.Old)
                 .ToList();
             var (kind, path) =
-                type.Source == grain.Fields.Members
+                grain.Type.Equals(type.Source)
                     ? ("field", grain.Name)
                     : (isStored ? "member" : "message", $"{grain.Name}.{type.Name}");
             foreach (var key in type.All(SchemaKind.Retired).Select(static line => line.Key))
@@ -52,15 +52,18 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
     public static Removal Describe(GrainClass grain, Retirement[] keys, RetiredValues values, bool hasSchema)
     {
         var name = keys[0].Name;
-        var found = Array.ConvertAll(keys, one => values.Find(grain.Name, one.Owner, one.Key));
+        var found = Array.ConvertAll(keys, one => values.Find(grain.Name, one.FindCounted(grain), one.Key));
         var count = found.Sum(static one => one.Count);
         var example = Array.Find(found, static one => one.Count > 0).First;
         var former = Array.Find(keys, static one => one.Former is not null && one.Former != one.Key)?.Former;
-        return new(
-            name,
-            (former is null ? "" : $"({former}) ")
-                + $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.",
-            hasSchema || count > 0
-        );
+        var effect = $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.";
+        var reader = Array.Find(grain.Migrations, migration => keys.Any(one => migration.Reads(one.Owner as Type, one.Key)));
+        if (Removal.BlocksCalls(name))
+            effect += reader is null ? " No migration reads it." : $" The {reader} reads it first.";
+        return new(name, former is null ? effect : $"({former}) {effect}", hasSchema || count > 0);
     }
+
+    /// <summary>The owner under which <see cref="RetiredValues"/> counts the key.</summary>
+    private object FindCounted(GrainClass grain) =>
+        Owner is Type type ? MemberSet.Of(type == grain.Type ? grain.Fields : grain.Codecs.Of(type))! : Owner;
 }

@@ -27,6 +27,7 @@ public sealed class ConfigurationRulesTests
     [InlineData("authentication", "Macs", "'authentication' is not a setting")]
     [InlineData("roleAuthority", "alice", "must be client ids")]
     [InlineData("program:protocol", null, "names its version")]
+    [InlineData("removal:*", "all", "each removal by its name")]
     [InlineData("members", "a,b,c", "but not 3")]
     [InlineData("members", "a,b,c,d,d", "Two members have the name d")]
     [InlineData("members", "a,b,c,d,e", "member:e:address is missing")]
@@ -50,6 +51,28 @@ public sealed class ConfigurationRulesTests
         var newer = ConfigurationRules.Check(Current, Changes(("option:FormatVersion", "2")));
 
         Assert.Equal("1", newer.Next(Changes(("group", "1"))).Settings["group"]);
+    }
+
+    [Fact]
+    public void An_upgrade_names_the_checked_removals_and_a_type_goes_only_under_its_program()
+    {
+        var program = Current.Program.Add("program:app", "2");
+        var found = NextProgram.WithRemovals(program, ["field:Account.0", "type:Applicant"]);
+
+        var named = Propose("field:Account.0", "type:Applicant");
+
+        Assert.Null(named.DescribeDifference(found));
+        Assert.Equal(["field:Account.0", "type:Applicant"], named.Removals.Names.Order());
+        Assert.Null(NextProgram.FindOmitted(found, named));
+        Assert.Null(NextProgram.FindOmitted(found, Propose("field:Account.0"))); // a client can make a type appear
+        Assert.Equal("field:Account.0", NextProgram.FindOmitted(found, Propose("type:Applicant")));
+        Assert.Equal(["field:Account.0"], named.Next(Changes(("program:app", "1"))).Removals.Names);
+
+        ClusterConfiguration Propose(params string[] removals) =>
+            ConfigurationRules.Check(
+                Current,
+                ConfigurationChanges.Between(Current.Program, NextProgram.WithRemovals(program, removals))
+            );
     }
 
     [Fact]
