@@ -85,7 +85,7 @@ internal sealed partial class SchemaComparison
     private bool IsReturn(SchemaLine retired, SchemaLine now) =>
         retired.Name == now.Name && retired.Shape == ShapeOf(Schema, now);
 
-    /// <summary>Keeps what a migration needs to read a retired member, and what the member needs to return.</summary>
+    /// <summary>Keeps what a migration needs to read a retired member, a history to name it, and the member to return.</summary>
     /// <param name="old">The recorded member or state, or the line that has retired it already.</param>
     private void Remember(SchemaLine old, SchemaLine owner) =>
         owner.Children[owner.Children.IndexOf(owner.Find(SchemaKind.Retired, old.Key)!)] = new(
@@ -94,6 +94,7 @@ internal sealed partial class SchemaComparison
         )
         {
             Name = old.Name,
+            Json = old.Json,
             Default = old.Default,
             Shape = old.Kind == SchemaKind.Retired ? old.Shape : ShapeOf(_recorded, old),
             Children = [.. old.Children],

@@ -52,16 +52,12 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
     public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
 
-    /// <summary>Finds what the schema remembers of a retired member: its former keys, and its default.</summary>
-    /// <param name="name">The state whose class has retired the member; null for the grain's fields.</param>
-    public SchemaLine? FindRetired(GrainClass grain, string? name, string key)
-    {
-        var schema = GetUpdate(new(grain), RowOf(grain)).Schema;
-        var owner = name is null
-            ? schema?.Find(SchemaKind.Fields, GrainRecord.Fields)
-            : schema?.Find(SchemaKind.State, name);
-        return schema?.FindType(owner?.Type ?? "")?.Find(SchemaKind.Retired, key);
-    }
+    /// <summary>Finds what the schema remembers of a retired member: its name, its former keys, and its default.</summary>
+    public SchemaLine? FindRetired(GrainClass grain, Type owner, string key) =>
+        GetUpdate(new(grain), RowOf(grain))
+            .Schema?.All(SchemaKind.Class)
+            .FirstOrDefault(line => owner.Equals(line.Source))
+            ?.Find(SchemaKind.Retired, key);
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
