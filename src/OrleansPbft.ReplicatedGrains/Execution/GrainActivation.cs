@@ -338,8 +338,15 @@ internal sealed class GrainActivation
             Record.Version = Class.Version;
         foreach (var facet in Class.Facets)
         {
-            if (!facet.IsCollection && Record.MemberOfState(facet.Name) is null)
-                Record.SetState(facet.Name, Encode(facet, GrainFacet.CreateDefault(facet.Codec)), GrainRecord.Default);
+            if (facet.IsCollection || Record.MemberOfState(facet.Name) is not null)
+                continue;
+            var bytes = ValueWriter.Encode(
+                facet.Codec,
+                GrainFacet.CreateDefault(facet.Codec),
+                ValueUse.State,
+                StateName
+            );
+            Record.SetState(facet.Name, bytes, GrainRecord.Default);
         }
     }
 
@@ -348,13 +355,12 @@ internal sealed class GrainActivation
     {
         foreach (var (facet, storage) in Class.Facets.Zip(_facets))
         {
-            if (!facet.IsCollection && !storage.Loaded.Any() && Record.MemberOfState(facet.Name) is { } member)
-                Record.Set(member, Encode(facet, ReadState(facet.Name, facet.Codec, Record.Find(member)!.Value)));
+            if (facet.IsCollection || storage.Loaded.Any() || Record.MemberOfState(facet.Name) is not { } member)
+                continue;
+            var state = new TrackedValue(this, facet.Codec, facet.Name).Load(Record.Find(member)!.Value);
+            Record.Set(member, state.Write(new()));
         }
     }
-
-    private byte[] Encode(GrainFacet facet, object? state) =>
-        ValueWriter.Encode(facet.Codec, state, ValueUse.State, StateName);
 
     /// <summary>Puts back what writing the fields and states has dropped, because a later migration or page may read it.</summary>
     private void RestoreRetiredMembers()

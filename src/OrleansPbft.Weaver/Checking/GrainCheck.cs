@@ -96,7 +96,7 @@ internal sealed class GrainCheck(
     }
 
     /// <summary>
-    /// Returns the types of a grain's states, old events, arguments and results, whose objects a deserializer may create.
+    /// Returns the types of a grain's states, old values, arguments and results, whose objects a deserializer may create.
     /// </summary>
     private static IEnumerable<TypeReference> DataOf(TypeDefinition type) =>
         [
@@ -104,7 +104,12 @@ internal sealed class GrainCheck(
             .. type.BaseType?.TypeArguments() ?? [],
             .. type.Interfaces.SelectMany(static implemented => implemented.InterfaceType.TypeArguments()),
             .. type
-                .Methods.Where(method => type.IsInterface || method.IsConstructor || method.Has("UpcastAttribute"))
+                .Methods.Where(method =>
+                    type.IsInterface
+                    || method.IsConstructor
+                    || method.Has("UpcastAttribute")
+                    || method.Has("MigrationAttribute")
+                )
                 .SelectMany(SignatureOf),
         ];
 

@@ -30,7 +30,8 @@ public sealed class MigrationTests
     public async Task The_scan_migrates_quiet_grains_and_goes_on_after_a_restart()
     {
         var tester = Upgrade<Split>(await StoreAsync([.. Enumerable.Repeat("Ada Lovelace", 130)]));
-        tester.PollOnce();
+        while (await StatusAsync(tester) is { IsScanning: true, Scanned: 0 }) // the fill of the index has its turn too
+            tester.PollOnce();
         var begun = await StatusAsync(tester);
 
         tester = Upgrade<Split>(tester);

@@ -123,7 +123,7 @@ public sealed class ReliedOnTests
     }
 
     internal class Limits<T> : ReplicatedGrain<T>, ICustomer
-        where T : IValue, new()
+        where T : class, IValue, new()
     {
         public Task Set(int value)
         {

@@ -21,8 +21,6 @@ internal sealed class GrainDiff(GrainActivation grain)
 
     private static readonly ConditionalWeakTable<Codec, StrongBox<bool>> HasIds = [];
 
-    private static readonly ReadOnlyMemory<byte> NoFields = new([MessagePackCode.MinFixMap]);
-
     private readonly List<StoredChange> _changes = [];
     private readonly List<StoredChange> _converted = [];
     private Dictionary<string, (ReadOnlyMemory<byte> Stored, byte[] Current)>? _conversions;
@@ -50,7 +48,7 @@ internal sealed class GrainDiff(GrainActivation grain)
         CompareStored(
             GrainRecord.Fields,
             Find(record, GrainRecord.Fields),
-            grain.Record.Find(GrainRecord.Fields) ?? NoFields,
+            grain.Record.Find(GrainRecord.Fields) ?? GrainRecord.NoFields,
             (from, to) =>
                 CompareMembers(
                     new("", Payload.Null, Level: 0),
@@ -268,7 +266,8 @@ internal sealed class GrainDiff(GrainActivation grain)
         // Removals come first, because a new member may have the name of a retired id.
         foreach (var key in members.Retired.Where(key => !Find(before, key).IsEmpty))
         {
-            var name = new SchemaStore(State, grain.Transaction.Classes).NameOfRetired(grain.Class, owner, key);
+            var name = new SchemaStore(State, grain.Transaction.Classes).FindRetired(grain.Class, owner, key)?.Json
+                ?? key;
             _changes.Add(StoredChange.Removed(place.Below(name).Name) with { Key = place.Key });
         }
 

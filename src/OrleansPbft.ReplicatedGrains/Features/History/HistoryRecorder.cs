@@ -56,7 +56,7 @@ internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feat
             Notes =
                 entry.Notes | (isDeleted ? HistoryNotes.Deleted : 0) | (_isErasing ? HistoryNotes.ErasedHistory : 0),
         };
-        Write(entry);
+        Write(transaction.IsMigrating ? entry.AsUpgrade() : entry);
     }
 
     private void Write(StoredEntry entry)

@@ -9,7 +9,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="After">The row that replaces it.</param>
 /// <param name="Slots">The messages that <paramref name="After"/> describes.</param>
 /// <param name="Changed">The members of the grain's record whose schema has changed.</param>
-/// <param name="Classes">The classes that <paramref name="After"/> describes.</param>
 internal sealed record SchemaUpdate(
     byte[] Before,
     byte[] After,
@@ -17,8 +16,7 @@ internal sealed record SchemaUpdate(
     string[] Changed,
     IReadOnlyList<string> Conflicts,
     string? BlockingConflict,
-    IReadOnlyList<EnumChange> Enums,
-    SchemaLine[] Classes
+    IReadOnlyList<EnumChange> Enums
 )
 {
     /// <summary>The lines of <see cref="After"/>; null if the row is malformed.</summary>
@@ -72,24 +70,12 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
     public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
 
-    /// <summary>Finds what the schema remembers of a retired member: its former keys, and its default.</summary>
-    /// <param name="name">The state whose class has retired the member; null for the grain's fields.</param>
-    public SchemaLine? FindRetired(GrainClass grain, string? name, string key)
-    {
-        var schema = GetUpdate(new(grain), RowOf(grain)).Schema;
-        var owner = name is null
-            ? schema?.Find(SchemaKind.Fields, GrainRecord.Fields)
-            : schema?.Find(SchemaKind.State, name);
-        return schema?.FindType(owner?.Type ?? "")?.Find(SchemaKind.Retired, key);
-    }
-
-    /// <summary>Gets the last name of a retired member; its key if no schema has had that member.</summary>
-    public string NameOfRetired(GrainClass grain, Type owner, string key) =>
-        Array
-            .Find(GetUpdate(new(grain), RowOf(grain)).Classes, line => owner.Equals(line.Source))
-            ?.Find(SchemaKind.Retired, key)
-            ?.Json
-        ?? key;
+    /// <summary>Finds what the schema remembers of a retired member: its name, its former keys, and its default.</summary>
+    public SchemaLine? FindRetired(GrainClass grain, Type owner, string key) =>
+        GetUpdate(new(grain), RowOf(grain))
+            .Schema?.All(SchemaKind.Class)
+            .FirstOrDefault(line => owner.Equals(line.Source))
+            ?.Find(SchemaKind.Retired, key);
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
@@ -244,8 +230,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                     : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],
                 comparison.Conflicts,
                 comparison.BlockingConflict,
-                comparison.Enums,
-                [.. schema.All(SchemaKind.Class)]
+                comparison.Enums
             )
             {
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
@@ -256,7 +241,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         catch (Exception malformed) when (malformed is InvalidDataException or OperationRejectedException)
         {
             var conflict = $"{use.Grain.SchemaKey} cannot be used. {malformed.Message}";
-            return new(row.ToArray(), [], [], [], [conflict], conflict, [], []);
+            return new(row.ToArray(), [], [], [], [conflict], conflict, []);
         }
         finally
         {
