@@ -58,10 +58,10 @@ public sealed class GetterCodeTests
 
     private sealed record Valve : Part;
 
-    private abstract record Piece;
+    internal abstract record Piece;
 
     [Alias("Pump")]
-    private sealed record Blower : Piece;
+    internal sealed record Blower : Piece;
 
     private sealed class Original(
         [FromKeyedServices("parts")] IDurableList<Part> parts,
