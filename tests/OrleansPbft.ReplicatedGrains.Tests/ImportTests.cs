@@ -77,7 +77,7 @@ public sealed class ImportTests : IDisposable
     public async Task A_large_value_is_exported_as_one_line_of_json(int extra)
     {
         var old = new ReplicatedGrainTester(Grains);
-        var label = new string('x', Services.ServiceState.PartBytes - 28 + extra);
+        var label = new string('x', Services.ServiceState.PartBytes - 37 + extra);
         foreach (var key in (string[])["a", "ab", "a\u00E9"])
             await old.GetGrain<IProjectedGrain>(key).Label(label);
 
@@ -85,7 +85,9 @@ public sealed class ImportTests : IDisposable
 
         Assert.Equal(
             3,
-            lines.Count(line => line.Contains($$"""json":{"state":{"label":"{{label}}",""", StringComparison.Ordinal))
+            lines.Count(line =>
+                line.Contains($$"""json":{"$fields":{},"state":{"label":"{{label}}",""", StringComparison.Ordinal)
+            )
         );
     }
 

@@ -236,14 +236,16 @@ public sealed partial class SchemaTests : IDisposable
         TesterOf(typeof(MoreRights)).Import(lines);
     }
 
-    [Theory]
-    [InlineData(typeof(ReusedId), "points")]
-    [InlineData(typeof(Charge), "fee")] // a downgrade
-    public async Task A_retired_id_cannot_be_reused_even_if_the_class_was_never_called(Type third, string member)
+    [Fact]
+    public async Task A_retired_id_serves_only_its_old_member_even_if_the_class_was_never_called()
     {
-        var second = Upgrade(await StoreAsync(new Charge(3, 500)), typeof(RetiredFee));
+        var first = await StoreAsync(new Charge(3, 500));
+        var second = Upgrade(first, typeof(RetiredFee));
 
-        AssertRefused($"{member} would get the discarded values of '0'. Keep .Retired", () => Upgrade(second, third));
+        AssertRefused("points would get the discarded values of '0'. Keep .Retired", () =>
+            Upgrade(second, typeof(ReusedId))
+        );
+        Assert.Equal(await ShowAsync(first), await ShowAsync(Upgrade(second, typeof(Charge))));
         Assert.Equal("{'cents':500,'points':0}", await ShowAsync(Upgrade(second, typeof(FreshId))));
     }
 

@@ -253,7 +253,8 @@ public sealed class Basket([FromKeyedServices("items")] IDurableList<string> ite
 
     public Task<string> LabelAndFind(string? label)
     {
-        State.Label = label;
+        if (label is not null)
+            State.Label = label;
         return Task.FromResult($"{Find(nameof(Label), ValueRange.All)} / {Find(nameof(Label), ValueRange.All)}");
     }
 

@@ -1,0 +1,53 @@
+// The code of docs/guides/migrations.md.
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Concurrency;
+using OrleansPbft;
+using OrleansPbft.Testing;
+using Xunit;
+
+namespace Snippets.Migrations;
+
+public interface IAccount : IReplicatedGrain, IGrainWithStringKey
+{
+    [ReadOnly]
+    Task<decimal> Balance();
+}
+
+public interface IMember : IReplicatedGrain, IGrainWithStringKey
+{
+    [ReadOnly]
+    Task<int> CountVisits();
+}
+
+[Retired(0)]
+public sealed class Account : ReplicatedGrain, IAccount
+{
+    [Id(1)]
+    private decimal _euros;
+
+    public Task<decimal> Balance() => Task.FromResult(_euros);
+
+    [Migration(1)]
+    private void ConvertToEuros([FromField(0)] long cents) => _euros = cents / 100m;
+}
+
+[Retired(0)]
+public sealed class Member([FromKeyedServices("visits")] IDurableList<DateOnly> visits) : ReplicatedGrain, IMember
+{
+    public Task<int> CountVisits() => Task.FromResult(visits.Count);
+
+    [Migration(1, PageSize = 200)]
+    private void MoveVisits([FromField(0)] List<DateOnly> page) => page.ForEach(visits.Add);
+}
+
+public static class Examples
+{
+    public static async Task Rehearse()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Account));
+        grains.Import(File.ReadAllText("version-1.jsonl"), "*");
+        grains.RunReminders();
+
+        Assert.Equal(1.50m, await grains.GetGrain<IAccount>("alice").Balance());
+    }
+}
