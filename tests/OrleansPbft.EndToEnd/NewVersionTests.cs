@@ -9,6 +9,8 @@ namespace OrleansPbft.EndToEnd;
 [Trait("Category", "Nightly")]
 public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixture<NewVersionTests.Builds>, IDisposable
 {
+    private const string Removal = "member:Purse.PurseState.cents";
+
     private readonly DirectoryInfo _data = Directory.CreateTempSubdirectory("orleanspbft-versions-");
 
     private string[] Settings => [$"--Pbft:JournalDirectory={_data.FullName}"];
@@ -82,6 +84,72 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
             (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).Output,
             StringComparison.Ordinal
         );
+    }
+
+    [Fact]
+    public async Task A_local_cluster_removes_data_only_with_the_setting()
+    {
+        await using (var killed = await StartAsync(builds.First))
+            Assert.Equal(100, await PutAsync(killed, 100));
+
+        Assert.Matches($"{Removal} deletes 1 value.*Pbft:AllowRemovals", await RefusalAsync(builds.Retired));
+
+        await using var next = await SiloProcess.StartAsync(
+            [.. Settings, $"--Pbft:AllowRemovals={Removal}"],
+            [],
+            builds.Retired
+        );
+        Assert.Equal(1, await PutAsync(next, 1));
+    }
+
+    [Fact]
+    public async Task Members_see_and_approve_a_removal()
+    {
+        await using var federation = await Federation.CreateAsync(
+            ["--service", "Grains"],
+            Federation.Quick,
+            program: builds.First
+        );
+        await federation.StartAllAsync();
+        Assert.Equal(0, (await federation.AskAsync("call", "Purse", "alice", "Put", "100")).ExitCode);
+        string[] build = ["--", "dotnet", builds.Retired];
+        Assert.Contains(
+            $"{Removal} deletes 1 value, such as in Purse/alice.",
+            await RefusalOfAsync(["check", .. build])
+        );
+        for (var member = 0; member < 4; member++)
+            await federation.AdministerAsync(member, ["cluster", "upgrade", "check", "--allow-removal", .. build]);
+        Assert.Contains($"This build removes data: {Removal}.", await RefusalOfAsync("propose"));
+
+        var id =
+            $"{(await federation.AdministerAsync(0, "cluster", "upgrade", "propose", "--allow-removal")).GetProperty("id")}";
+        Assert.Contains(
+            $"removal:{Removal} = for ",
+            $"{await federation.AdministerAsync(1, "members", "proposals", id)}"
+        );
+        foreach (var member in (int[])[1, 2])
+            await federation.AdministerAsync(member, "members", "approve", id);
+        federation.Program = builds.Retired;
+        for (var member = 0; member < 4; member++)
+        {
+            await federation[member].ExitAsync();
+            await federation.KillAsync(member);
+        }
+
+        await federation.StartAllAsync();
+
+        Assert.Equal("7", (await federation.AskAsync("call", "Purse", "alice", "Put", "7")).Output.Split()[0]);
+
+        async Task<string> RefusalOfAsync(params string[] arguments)
+        {
+            await using var console = ProgramProcess.Start(
+                "Client",
+                ["--config", federation.FolderOf(0), "cluster", "upgrade", .. arguments],
+                federation.Environment
+            );
+            Assert.NotEqual(0, await console.ExitAsync());
+            return console.Errors;
+        }
     }
 
     private static async Task<string?> PrintDigestAsync(string program)
@@ -198,6 +266,9 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         /// <summary>Has renamed the stored property.</summary>
         public string Renamed { get; private set; } = "";
 
+        /// <summary>Has retired the stored property, and counts in another.</summary>
+        public string Retired { get; private set; } = "";
+
         public async ValueTask InitializeAsync()
         {
             First = await SiloBuild.BuildAsync(_folder, "first", Source, version: "1.0.0");
@@ -212,6 +283,18 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
                         StringComparison.Ordinal
                     )
                     .Replace("+= cents", "+= cents - 1", StringComparison.Ordinal),
+                version: "1.0.0"
+            );
+            Retired = await SiloBuild.BuildAsync(
+                _folder,
+                "retired",
+                Source
+                    .Replace("Cents", "Balance", StringComparison.Ordinal)
+                    .Replace(
+                        "public sealed class PurseState",
+                        "[Retired(\"Cents\")] public sealed class PurseState",
+                        StringComparison.Ordinal
+                    ),
                 version: "1.0.0"
             );
             Renamed = await SiloBuild.BuildAsync(

@@ -259,6 +259,7 @@ public sealed partial class SchemaTests : IDisposable
     {
         var old = await StoreAsync(new Charge(3, 500));
         var service = RestoreUnchecked(old.Export(), typeof(Crate<RetiredFee>));
+        service.Removals = Services.RemovalConsent.All;
         var runner = (GrainRunner)
             service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
         runner.Open(service.State);

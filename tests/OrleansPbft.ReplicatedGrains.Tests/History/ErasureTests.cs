@@ -111,8 +111,15 @@ public sealed class ErasureTests
         _grains.RunScheduled();
         string[] planted =
         [
-            "Dossier/", "~entry/", "~event-last/", "~event-of/", "~event/", "~history-due/", "~history/", "~reminder/",
-            "~subscriber/", "~subscription/",
+            "Dossier/",
+            "~entry/",
+            "~event-of/",
+            "~event/",
+            "~history-due/",
+            "~history/",
+            "~reminder/",
+            "~subscriber/",
+            "~subscription/",
         ];
         _grains = _grains.UpgradeTo(["type:Other"], typeof(RemovalTests.Plain.Badge));
         _grains.Poll();
@@ -124,7 +131,9 @@ public sealed class ErasureTests
         _grains.Wait(TimeSpan.FromMinutes(3)); // the requests of the outbox end
         _grains.RunScheduled();
 
-        Assert.Equal([ILedger.ServiceName, "~event/~changes/", "~event/~stream:"], SearchBackup());
+        Assert.DoesNotContain(_grains.Service.Values.Keys(""), static key => key.Contains("Dossier"));
+        // The stream's keys have the marker too.
+        Assert.Equal([ILedger.ServiceName, "~event-last/", "~event/~changes/", "~event/~stream:"], SearchBackup());
         Assert.Empty(new Reminders(_grains.Service.Values).All);
         Assert.Contains(
             "A removed grain type Dossier has published stream items",

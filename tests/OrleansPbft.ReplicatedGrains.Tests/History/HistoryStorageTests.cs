@@ -125,7 +125,10 @@ public sealed class HistoryStorageTests
     public void A_silo_with_another_retention_polls_at_once(Type version, int hours)
     {
         var clock = new ReminderClock();
-        var service = new ReplicatedGrainService(new([version], new ServiceCollection().BuildServiceProvider()), clock);
+        var service = new ReplicatedGrainService(new([version], new ServiceCollection().BuildServiceProvider()), clock)
+        {
+            Removals = Services.RemovalConsent.All,
+        };
 
         Assert.True(service.Restore(Fill(typeof(LastingGauge), grains: 1, calls: 1).State));
 

@@ -90,7 +90,8 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
+    public override void Reconcile(RunningCall call) =>
+        ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
 
     /// <summary>Forgets the type's retention, so that a later type of its name has its own.</summary>
     public override bool TryDeleteOneOf(RunningCall call, string type)
@@ -142,7 +143,7 @@ internal sealed class HistoryFeature : CallFeature
     public override IEnumerable<Removal> FindRemovals(StoredStateCheck check) =>
         from stored in HistoryStore.ReadClasses(check.State)
         join grain in check.Classes.All on stored.Grain equals grain.Name
-        let retention = new Retention(grain, stored)
+        let retention = new RetentionChange(grain, stored)
         where retention.IsShorter
         select retention.Describe(check.State);
 
@@ -173,7 +174,7 @@ internal sealed class HistoryFeature : CallFeature
             HistoryStore.ClassesKey,
             classes,
             static grain => grain.History is not null,
-            (grain, stored) => new Retention(grain, stored).DaysWith(consent ?? RemovalConsent.None)
+            (grain, stored) => new RetentionChange(grain, stored).DaysWith(consent ?? RemovalConsent.None)
         );
 
     /// <summary>Reads a page, with the parts that the caller may see.</summary>

@@ -3,12 +3,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Compares a class's <see cref="KeepHistoryAttribute.Days"/> with the stored days. A shorter retention needs consent.</summary>
-internal readonly struct Retention(GrainClass grain, ClassPeriod stored)
+internal readonly struct RetentionChange(GrainClass grain, ClassPeriod stored)
 {
     public bool IsShorter =>
         grain.History?.Days is int days and > 0 && stored.Days is { } earlier && (earlier == 0 || days < earlier);
 
-    private string Name => Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
+    private string Name =>
+        Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
 
     /// <summary>The days that the state must have.</summary>
     public int? DaysWith(RemovalConsent consent) =>
