@@ -68,7 +68,8 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     public Exception? Failure { get; private set; }
 
     /// <summary>
-    /// Waits until every write that was answered before this call is in the tables, or has been set aside.
+    /// Waits until every write that was answered before this call is in the tables, or has been set aside. That
+    /// includes waiting for a migration of the mapped grains.
     /// </summary>
     /// <param name="cancellationToken">
     /// Cancels the wait. There is no time-out, even while <see cref="Failure"/> is set.
@@ -407,7 +408,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             {
                 cancellationToken.ThrowIfCancellationRequested();
                 var progressed = Volatile.Read(ref _progressed).Task;
-                if (_connection is { } connection && await condition(connection))
+                if (_connection is { } connection && await HoldsAsync(connection))
                     return;
                 await progressed
                     .WaitAsync(Recheck, cancellationToken)
@@ -418,6 +419,18 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         {
             var message = $"The projection {Name} stands still: {failure.Message}";
             throw new OperationCanceledException(message, failure, cancellationToken);
+        }
+
+        async Task<bool> HoldsAsync(Connection connection)
+        {
+            try
+            {
+                return await condition(connection);
+            }
+            catch (PbftMigrationPendingException)
+            {
+                return false; // the feed answers again when the scan has ended, and Failure reports the refusal meanwhile
+            }
         }
     }
 

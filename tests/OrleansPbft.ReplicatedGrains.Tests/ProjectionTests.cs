@@ -9,6 +9,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using OrleansPbft.Client;
 using OrleansPbft.Projections;
+using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 using static OrleansPbft.ReplicatedGrains.Tests.ProjectionRig;
 
@@ -32,6 +33,26 @@ public sealed class ProjectionTests : IAsyncDisposable
     private int Items => _rig.Query(static database => database.Items.Count());
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
+
+    [Fact]
+    public async Task A_projection_and_its_readers_wait_for_a_migration()
+    {
+        await _rig.UseAsync("SQLite");
+        await GrainOf("a").Label("stored");
+        var upgraded = new ReplicatedGrainTester(typeof(RelabelledGrain));
+        upgraded.Import(_rig.Tester.Export());
+        upgraded.SignInAs("reports", "reader");
+        _rig.Client = upgraded;
+
+        var projection = await _rig.StartAsync();
+        await WaitForFailureAsync(projection, "are being migrated");
+        var waiting = WaitAsync(projection);
+        Assert.False(waiting.IsCompleted);
+        upgraded.RunReminders();
+
+        Assert.Equal(0, await waiting);
+        Assert.Equal("migrated", _rig.Query(static database => database.Pantries.Single().Label));
+    }
 
     [Theory]
     [MemberData(nameof(Providers))]
@@ -500,6 +521,13 @@ public sealed class ProjectionTests : IAsyncDisposable
             _rig.Tester.Export()
                 .Replace("\"json\":[\"ProjectedGrain\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
         );
+
+    internal sealed class RelabelledGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+        : ProjectedGrain(items)
+    {
+        [Migration(1)]
+        private void Relabel() => State.Label = "migrated";
+    }
 
     /// <summary>Runs something before each call that reads values.</summary>
     private sealed class InterruptedClient(IPbftClient inner, Func<Task> interrupt) : IPbftClient
