@@ -1,4 +1,4 @@
-// docs/tutorials/application.md. The second namespace has the grain with all of the page's additions.
+// docs/tutorials/application.md. The later namespaces have the additions to the grain, and its upgrade.
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
@@ -104,15 +104,27 @@ namespace Snippets.ApplicationTutorial
     }
 }
 
+namespace Snippets.ApplicationTutorial.Extended
+{
+    [KeepHistory]
+    [AllowRead(GrainData.History | GrainData.State, Roles = "seller")]
+    public abstract class Ticket : ReplicatedGrain
+    {
+        private string? _owner;
+
+        [Indexed, AllowRead(GrainData.Keys, Roles = "seller")]
+        public string? Owner => _owner;
+
+        public void Sell(string buyer) => _owner = buyer;
+    }
+}
+
 namespace Snippets.ApplicationTutorial.Upgraded
 {
     public interface ITicket : IReplicatedGrain, IGrainWithStringKey
     {
         [Authorize(Roles = "seller")]
         Task Sell(string buyer);
-
-        [Authorize(Roles = "seller")]
-        Task CheckIn(string guest);
 
         Task Give(string receiver);
 
@@ -122,39 +134,39 @@ namespace Snippets.ApplicationTutorial.Upgraded
 
     [KeepHistory]
     [AllowRead(GrainData.History | GrainData.State, Roles = "seller")]
+    [Retired("_owner")]
     public sealed class Ticket : ReplicatedGrain, ITicket
     {
-        private string? _owner;
+        private readonly List<string> _owners = [];
 
         [Indexed, AllowRead(GrainData.Keys, Roles = "seller")]
-        public string? Owner => _owner;
+        public string? Owner => _owners.LastOrDefault();
 
         public Task Sell(string buyer)
         {
-            if (_owner is not null)
+            if (Owner is not null)
                 throw new InvalidOperationException($"Seat {Key} is sold.");
-            _owner = buyer;
-            return Task.CompletedTask;
-        }
-
-        private bool _isUsed;
-
-        public Task CheckIn(string guest)
-        {
-            if (guest != _owner || _isUsed)
-                throw new InvalidOperationException($"{guest} has no valid ticket for seat {Key}.");
-            _isUsed = true;
+            _owners.Add(buyer);
             return Task.CompletedTask;
         }
 
         public Task Give(string receiver)
         {
-            if (_owner is null || CallerName != _owner)
+            if (Owner is null || CallerName != Owner)
                 throw new UnauthorizedAccessException($"Only its owner can give seat {Key} away.");
-            _owner = receiver;
+            if (_owners.Count == 3)
+                throw new InvalidOperationException($"Seat {Key} has changed hands twice.");
+            _owners.Add(receiver);
             return Task.CompletedTask;
         }
 
-        public Task<string?> GetOwner() => Task.FromResult(_owner);
+        public Task<string?> GetOwner() => Task.FromResult(Owner);
+
+        [Migration(1)]
+        private void ListOwner([FromField("_owner")] string? owner)
+        {
+            if (owner is not null)
+                _owners.Add(owner);
+        }
     }
 }
