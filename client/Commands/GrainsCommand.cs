@@ -15,6 +15,7 @@ internal static class GrainsCommand
             CreateKeys(context),
             IndexCommands.CreateFind(context),
             IndexCommands.CreateList(context),
+            MigrationCommand.Create(context),
             CreateState(context),
             CreateEntries(context),
             CreateWatch(context),

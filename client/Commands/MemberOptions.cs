@@ -56,12 +56,14 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 
     /// <exception cref="UsageException">No member's folder is named.</exception>
     public string FolderOf(ParseResult parse) =>
-        (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder
-        && File.Exists(Path.Combine(folder, ConfigFolder.Member))
-            ? folder
-            : throw new UsageException(
-                $"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder."
-            );
+        FindFolder(parse)
+        ?? throw new UsageException(
+            $"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder."
+        );
+
+    /// <summary>False if the command line has only a client's folder, which leads to no silo's HTTP API.</summary>
+    public bool NamesSilo(ParseResult parse) =>
+        parse.Has(_folder) || context.Options.TargetOf(parse).Endpoint is not null || FindFolder(parse) is not null;
 
     public string AdminKeyOf(ParseResult parse) =>
         parse.GetValue(_adminKey!) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
@@ -207,6 +209,12 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
                 $"{MemberRecord.WhyNotOpen(record, id)} 'members proposals' lists the open ones."
             );
     }
+
+    private string? FindFolder(ParseResult parse) =>
+        (parse.GetValue(_folder) ?? context.Options.TargetOf(parse).Folder) is { } folder
+        && File.Exists(Path.Combine(folder, ConfigFolder.Member))
+            ? folder
+            : null;
 
     private static IConfigurationRoot SettingsIn(string folder) =>
         new ConfigurationBuilder()

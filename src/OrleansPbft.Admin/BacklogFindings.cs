@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>Reports what the grains have left undone: scheduled work, outbox requests, and grains that an index lacks.</summary>
+/// <summary>Reports what the grains have left undone: scheduled work, outbox requests, fills of indexes, and migrations.</summary>
 internal static class BacklogFindings
 {
     /// <summary>The age from which waiting work needs an operator's attention.</summary>
@@ -10,7 +10,7 @@ internal static class BacklogFindings
 
     private const double MiB = 1 << 20;
 
-    /// <summary>Makes a finding for each kind of work that has waited at least this long, for unindexed grains, and for call ids.</summary>
+    /// <summary>Makes a finding for each kind of work that has waited at least this long, for unindexed and unmigrated grains, and for call ids.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status, double minSeconds = WarningSeconds)
     {
         if (FindMedian(status, static health => health.OldestWork) is { } work && work.AgeSeconds >= minSeconds)
@@ -40,6 +40,16 @@ internal static class BacklogFindings
                 null,
                 $"Grains that an index lacks, because its getter has failed: {unindexed}. Calls that change them may fail.",
                 "'pbft grains indexes TYPE' names the index, and 'pbft grains find TYPE INDEX --unindexed' lists the grains. Repair or delete them, or correct the getter in an upgrade."
+            );
+        }
+
+        if (FindMedian(status, static health => health.UnmigratedGrains, static count => count) is > 0 and var failed)
+        {
+            yield return new(
+                "grains-unmigrated",
+                null,
+                $"Grains whose migration or purge has failed: {failed}. They keep their values, and refuse calls until they are migrated.",
+                "'pbft grains migration TYPE' lists the grains and their errors. Correct the migration in an upgrade (see 'pbft docs migrations')."
             );
         }
 

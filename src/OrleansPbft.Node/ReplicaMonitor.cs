@@ -102,6 +102,7 @@ internal sealed class ReplicaMonitor(
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
+            UnmigratedGrains = _backlog?.UnmigratedGrains is > 0 and var unmigrated ? unmigrated : null,
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
             Quarantines = resources.ListQuarantines(),
             Throttles = loop.Shares.Clients.Describe(),

@@ -72,6 +72,8 @@ internal sealed class ReplicatedGrainService(
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
 
+    public long UnmigratedGrains => Feature<MigrationBacklog>().Failed;
+
     public CallIdUsage CallIds => Feature<CallIdSweeper>().Usage;
 
     public GrowthCounters Growth => _applier.Growth;

@@ -118,6 +118,7 @@ public sealed class ReplicatedGrainTests
             ).Output
         );
         Assert.Equal("ValidUntil: ready\n", (await register.AskAsync("grains", "indexes", "Certificate")).Output);
+        Assert.Contains("0 failed", (await register.AskAsync("grains", "migration", "Certificate")).Output);
 
         using var api = await register.ApiOfAsync(1);
         api.DefaultRequestHeaders.Add("Last-Event-ID", first.Split(' ')[0]);

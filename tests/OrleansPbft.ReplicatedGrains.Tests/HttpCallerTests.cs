@@ -39,6 +39,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         "GET grains/CallerEchoGrain/keys",
         "GET grains/CallerEchoGrain/entries?key=bob@bank&collection=any",
         "GET grains/CallerEchoGrain/indexes/Notes/unindexed",
+        "GET grains/CallerEchoGrain/migration",
     ];
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
@@ -118,6 +119,8 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         await ExpectAsync(Find, Ada, OK, "\"next\":null");
         await ExpectAsync("GET grains/CallerEchoGrain/indexes", Ada, OK, "Ready");
         await ExpectAsync("GET grains/CallerEchoGrain/indexes/Notes/unindexed", user: null, OK, "[]");
+        await ExpectAsync("GET grains/CallerEchoGrain/migration?after=a", user: null, OK, "\"isScanning\":false");
+        await ExpectAsync($"GET {HttpApi.OpenApiPath}", user: null, OK, nameof(FailedMigration));
         await ExpectAsync($"GET {HttpApi.OpenApiPath}", user: null, OK, "Notes(String Owner, Int32 Count)");
         await ExpectAsync("GET grains/caller", Ada, OK, "[\"teller\"]");
         await ExpectAsync("GET grains/CallerEchoGrain/methods", Eve, OK, "clients with the role teller");
@@ -176,6 +179,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
                 "GET /v1/grains/{grain}/indexes/{index}/unindexed",
                 "GET /v1/grains/{grain}/keys",
                 "GET /v1/grains/{grain}/methods",
+                "GET /v1/grains/{grain}/migration",
                 "GET /v1/grains/{grain}/state",
                 "GET /v1/relay",
                 "POST /v1/grains",

@@ -152,6 +152,10 @@ internal static class GrainAttacks
                 GrainCall.ListUnindexedKeys(nameof(ReadableGrain), nameof(ReadableGrain.Text), after: null, limit: 1000)
             )
             .AsRead(),
+        Of("GetMigrationStatus", "no failed grains", static _ =>
+                GrainCall.GetMigrationStatus(nameof(ReadableGrain), after: null)
+            )
+            .AsRead(),
         Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large")).AsRead(),
         (
             Of("GetState", "a state of 6 MB, which fits no reply", static _ =>

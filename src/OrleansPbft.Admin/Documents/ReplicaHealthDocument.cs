@@ -84,6 +84,9 @@ public sealed record ReplicaHealthDocument
     /// <summary>How many grains an index lacks because its getter has failed, summed over all indexes. Null for none.</summary>
     public long? UnindexedGrains { get; init; }
 
+    /// <summary>For how many grains a migration or the purge of retired values has failed. Null for none.</summary>
+    public long? UnmigratedGrains { get; init; }
+
     /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
     /// empties the list. Only members of the cluster get the names of the calls.

@@ -77,6 +77,9 @@ internal interface IBacklogSource
     /// <summary>The sum of <see cref="IndexStatus.Unindexed"/> over all indexes. Thread-safe.</summary>
     long UnindexedGrains { get; }
 
+    /// <summary>The sum of <see cref="MigrationStatus.Failed"/> over all grain types. Thread-safe.</summary>
+    long UnmigratedGrains { get; }
+
     /// <summary>The call ids that wait for their expiry. Thread-safe.</summary>
     CallIdUsage CallIds { get; }
 

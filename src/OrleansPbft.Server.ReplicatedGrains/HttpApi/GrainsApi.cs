@@ -81,6 +81,12 @@ internal static class GrainsApi
             .Produces<object>()
             .WithSummary("The fields, states and waiting work of a grain; null if it has none.");
         data.MapIndexesApi();
+        data.MapGet("/{grain}/migration", static (GrainCaller caller, string grain, string? after) =>
+                caller.ReadAsync(GrainCall.GetMigrationStatus(grain, after))
+            )
+            .AllowApplication()
+            .Produces<MigrationStatus>()
+            .WithSummary("How far the grains of a type are migrated, and a page of those that have failed.");
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
             .AllowApplication()
             .Produces<EntryPageDocument>()

@@ -107,4 +107,5 @@ internal static class GrainsHttpApi
 [JsonSerializable(typeof(IndexPage))]
 [JsonSerializable(typeof(IndexStatus[]))]
 [JsonSerializable(typeof(KeyPage))]
+[JsonSerializable(typeof(MigrationStatus))]
 internal sealed partial class GrainsJson : JsonSerializerContext;

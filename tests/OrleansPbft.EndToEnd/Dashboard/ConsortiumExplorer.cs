@@ -149,6 +149,14 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
 
         Assert.Equal(0, await console.ExitAsync());
         Assert.Equal(long.MaxValue, (long)JsonNode.Parse(console.Output)!["value"]!["amount"]!);
+
+        // The class has no [AllowRead], so only the operator gets an answer.
+        await using var asOperator = ProgramProcess.Start(
+            "Client",
+            ["grains", "migration", "Catalog", "--endpoint", silo]
+        );
+        Assert.Equal(0, await asOperator.ExitAsync());
+        Assert.Contains("version 0, 0 scanned, 0 failed", asOperator.Output, StringComparison.Ordinal);
     }
 
     private async Task CheckSearchAsync()
@@ -179,7 +187,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-organisations");
     }
 
-    /// <summary>A fill needs an upgrade, and a quarantine needs a hang. So the test adds both to the silo's answers.</summary>
+    /// <summary>A fill or a migration needs an upgrade, and a quarantine needs a hang. So the test adds them to the silo's answers.</summary>
     private async Task CheckNoticesAsync()
     {
         await ChangeAnswersAsync("/indexes", static indexes =>
@@ -188,6 +196,11 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
             indexes[0]!["unindexed"] = 1;
         });
         await ChangeAnswersAsync("/unindexed", static page => page["keys"] = new JsonArray(NewAsset));
+        await ChangeAnswersAsync("/migration", static status =>
+        {
+            (status["version"], status["isScanning"], status["scanned"], status["failed"]) = (2, true, 1200, 1);
+            status["failures"] = JsonNode.Parse($$"""[{"key":"{{NewAsset}}","migration":2,"error":"{{Markup}}"}]""");
+        });
         await ChangeAnswersAsync("/v1/status", static status =>
             status["replicas"]![1]!["health"]!["quarantines"] = JsonNode.Parse(
                 """[{"calls":"Asset.Give","hasHung":true}]"""
@@ -201,6 +214,10 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
             .ToBeVisibleAsync();
         await Expect(Page.Locator("#index-fills")).ToContainTextAsync("ColourAndValue lacks 1 grain,");
         await Expect(Page.Locator("#index-fills a")).ToHaveAttributeAsync("href", $"#grains/Asset/{NewAsset}");
+        await Expect(Page.GetByRole(AriaRole.Progressbar, new() { Name = "Migrating to version 2" }))
+            .ToBeVisibleAsync();
+        await Expect(Page.Locator("#grain-migration li").Last).ToHaveTextAsync($"{NewAsset} (migration 2): {Markup}");
+        await Expect(Page.Locator("#grain-migration a")).ToHaveAttributeAsync("href", $"#grains/Asset/{NewAsset}");
         await Expect(Page.Locator("#call-problems")).ToContainTextAsync("In quarantine at replica 1: Asset.Give");
         await DashboardPage.SaveAsync(Page, "explorer-notices.png");
         await Page.UnrouteAllAsync(new() { Behavior = UnrouteBehavior.IgnoreErrors });

@@ -362,18 +362,24 @@ public sealed class DoctorTests
     }
 
     [Theory]
-    [InlineData(0, null)]
-    [InlineData(2, "because its getter has failed: 2.")]
-    public void The_median_number_of_unindexed_grains_is_reported(int count, string? cause)
+    [InlineData("grains-unindexed", 0, null)]
+    [InlineData("grains-unindexed", 2, "because its getter has failed: 2.")]
+    [InlineData("grains-unmigrated", 0, null)]
+    [InlineData("grains-unmigrated", 2, "migration or purge has failed: 2.")]
+    public void The_median_number_of_failed_grains_is_reported(string code, int count, string? cause)
     {
-        var status = Status(Healthy(0), Lacking(1, count), Lacking(2, count), Lacking(3, 99));
+        var status = Status(Healthy(0), Failing(1, count), Failing(2, count), Failing(3, 99));
 
-        AssertWarning(DoctorCommand.Describe(status), "grains-unindexed", cause);
+        AssertWarning(DoctorCommand.Describe(status), code, cause);
 
-        static ReplicaStatusDocument Lacking(int id, int grains) =>
+        ReplicaStatusDocument Failing(int id, int grains) =>
             Healthy(id) with
             {
-                Health = Healthy(id).Health! with { UnindexedGrains = grains },
+                Health = Healthy(id).Health! with
+                {
+                    UnindexedGrains = code is "grains-unindexed" ? grains : null,
+                    UnmigratedGrains = code is "grains-unmigrated" ? grains : null,
+                },
             };
     }
 

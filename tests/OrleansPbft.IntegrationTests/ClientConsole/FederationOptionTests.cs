@@ -41,6 +41,7 @@ public sealed class FederationOptionTests : IDisposable
     [Theory]
     [InlineData("grains quarantine end A.Pay", "http://127.0.0.1:8")]
     [InlineData("grains outbox list", "http://127.0.0.1:8")]
+    [InlineData("grains migration Account", "http://127.0.0.1:8")]
     [InlineData("grains quarantine end A.Pay --endpoint http://127.0.0.1:1", "http://127.0.0.1:1")]
     public async Task A_members_folder_selects_its_silo_unless_an_endpoint_is_given(string line, string silo)
     {

@@ -103,6 +103,7 @@ public sealed class SerializerTests : IDisposable
             new PbftResultUnreadableException("executed"),
             new PbftCallIdConflictException("used"),
             new PbftIndexNotReadyException("filling"),
+            new PbftMigrationPendingException("migrating"),
             new PbftCallExpiredException("id", "late"),
             new PbftOutcomeUnknownException("id", "withheld") { Token = "token" },
             new PbftFaultyClusterException("faulty"),

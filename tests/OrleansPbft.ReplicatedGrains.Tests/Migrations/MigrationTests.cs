@@ -1,5 +1,8 @@
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.Tests.Indexes;
+using OrleansPbft.Server;
+using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using static OrleansPbft.ReplicatedGrains.Tests.Migrations.Members;
 
@@ -90,6 +93,43 @@ public sealed class MigrationTests
         Assert.Equal(0, (await StatusAsync(tester)).Failed);
         Assert.Equal("Euclid,  0 0!", await Member(tester, 0).WithCallId("a").Ask("1"));
         Assert.True(await FindAsync(tester, "Euclid") is { Keys: ["1"], Unindexed: 0 });
+    }
+
+    [Fact]
+    public async Task A_signed_call_that_waits_for_a_migration_leaves_its_id_unsettled()
+    {
+        var old = await StoreAsync("large");
+        await Member(old, 0).Join("large", 320);
+        var tester = Upgrade<Paged>(old);
+        var member = tester.EnrollUser("ada@club").GetGrain<IClubMember>("0");
+
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => member.WithCallId("a").Join("", 0));
+        await Assert.ThrowsAsync<PbftMigrationPendingException>(member.Describe);
+        tester.RunReminders();
+
+        Assert.IsType<PbftMigrationPendingException>(unknown.InnerException);
+        await member.WithCallId("a").Join("", 0);
+    }
+
+    [Fact]
+    public async Task The_operator_learns_of_failed_grains_and_their_errors()
+    {
+        var classes = new GrainClasses([typeof(Split), typeof(Till)], new ServiceCollection().BuildServiceProvider());
+        var service = new ReplicatedGrainService(classes, clock: null);
+        var tester = Upgrade<Split>(await StoreAsync("Ada Lovelace", "Euclid"));
+        service.Restore(new TestReplica(classes).Parse(tester.Export()));
+
+        for (var sequence = 9000; sequence < 9005; sequence++)
+            service.Apply(GrainCall.Remind.Encode(), new(new(1), new(2_000_000_000_000_000), new(sequence), 0, 0));
+        service.EndBatch();
+
+        var status = service.Inspect(GrainCall.GetMigrationStatus("ClubMember", after: null));
+        var refusal = Assert.ThrowsAny<OperationRejectedException>(() =>
+            service.CopyRecord(new("ClubMember", "1")).Inspect(GrainCall.GetState("ClubMember", "1"))
+        );
+        Assert.Equal(1, service.UnmigratedGrains);
+        Assert.Contains(nameof(IndexOutOfRangeException), $"{status}", StringComparison.Ordinal);
+        Assert.IsType<PbftMigrationPendingException>(GrainCaller.Translate(refusal));
     }
 
     [Fact]

@@ -22,6 +22,7 @@ public sealed class CallRetryTests
             { "rejected", 1 },
             { "failed", 1 },
             { "index-not-ready", 1 },
+            { "migration-pending", 1 },
         };
 
     private static PbftException[] Failures =>
@@ -33,6 +34,7 @@ public sealed class CallRetryTests
             new PbftResultDroppedException(new(7)),
             new PbftNotListedException(new ClientId(1), mayHaveExecuted: false),
             new PbftIndexNotReadyException(""),
+            new PbftMigrationPendingException(""),
             .. Enum.GetValues<ExecutionStatus>().Select(static status => new PbftOperationException(status, "")),
         ];
 

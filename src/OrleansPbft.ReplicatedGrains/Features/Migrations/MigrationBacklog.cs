@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -10,7 +11,7 @@ internal sealed class MigrationBacklog(ServiceState state, GrainClasses classes)
     private bool _needsScan = true;
     private Instant _notBefore;
 
-    /// <summary>How many grains the scans have listed as failed. Thread-safe.</summary>
+    /// <inheritdoc cref="IBacklogSource.UnmigratedGrains"/>
     public long Failed => Volatile.Read(ref _failed);
 
     public override void OnRestored()

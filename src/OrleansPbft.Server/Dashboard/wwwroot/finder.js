@@ -1,4 +1,4 @@
-// Finds the grains of one type: by their keys, or by an index.
+// Finds the grains of one type: by their keys, or by an index. Shows the type's unfinished fills and migrations.
 
 import { grainPath, read } from './api.js';
 import { byId, el, replace, setAttribute, show } from './dom.js';
@@ -16,6 +16,7 @@ export class Finder {
   #index = byId('grain-index');
   #keys = new Pages(byId('grain-keys'), 'More keys');
   #fills = new Pages(byId('index-fills'));
+  #migration = new Pages(byId('grain-migration'), 'More failed grains');
 
   constructor() {
     const select = byId('grain-type');
@@ -40,11 +41,12 @@ export class Finder {
     Object.assign(byId('grain-key'), { value: '', placeholder: type.keyType });
     replace(this.#index, el('option', { value: '' }, 'key'), ...type.indexes.map((index) => el('option', {}, index.name)));
     show(this.#index.parentElement, type.indexes.length > 0);
+    this.#migration.open((after) => read(grainPath([type.name, 'migration'], { after })), (pages) => showMigration(type.name, pages));
     this.#list();
   }
 
   refresh() {
-    return Promise.all([this.#keys.refresh(), this.#fills.refresh()]);
+    return Promise.all([this.#keys.refresh(), this.#fills.refresh(), this.#migration.refresh()]);
   }
 
   #list() {
@@ -88,4 +90,15 @@ function showFills(type, indexes) {
       ...lacking.keys.flatMap((key, i) => [i > 0 ? ', ' : null, linkToGrain(type, key, key)]),
       lacking.next ? ', …' : null,
       state === 'Filling' ? el('progress', { 'aria-label': `Filling ${name}` }) : null)));
+}
+
+/** Shows nothing once the scan has ended without failures. A failure with the number 0 is one of the purge. */
+function showMigration(type, pages) {
+  const [{ version, isScanning, scanned, failed }] = pages;
+  const work = version > 0 ? `Migrating to version ${version}` : 'Purging retired values';
+  return el('ul', { class: 'warning notices' },
+    isScanning ? el('li', {}, `${work}: ${plural(scanned, 'grain')} so far.`, el('progress', { 'aria-label': work })) : null,
+    failed > 0 ? el('li', {}, `${plural(failed, 'grain')} failed. The replicas try again, at least once an hour.`) : null,
+    ...pages.flatMap((page) => page.failures).map(({ key, migration, error }) =>
+      el('li', {}, linkToGrain(type, key, key), ` (${migration > 0 ? `migration ${migration}` : 'purge'}): ${error ?? ''}`)));
 }

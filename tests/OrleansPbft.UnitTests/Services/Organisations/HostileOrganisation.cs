@@ -66,6 +66,7 @@ internal sealed class HostileOrganisation
             ["Grains/FindKeys"] = () => Encode(GrainCall.FindKeys(Grain, Index, RangeQuery.All, null, limit: 10)),
             ["Grains/ListIndexes"] = () => Encode(GrainCall.ListIndexes(Grain)),
             ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
+            ["Grains/GetMigrationStatus"] = () => Encode(GrainCall.GetMigrationStatus(Grain, after: null)),
             ["Grains/Exists"] = () => Encode(GrainCall.Exists(Grain, Owner())),
             ["Grains/GetState"] = () => Encode(GrainCall.GetState(Grain, Owner())),
             ["Grains/ReadEntries"] = () =>
