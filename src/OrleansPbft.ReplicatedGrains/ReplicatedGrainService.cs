@@ -29,7 +29,15 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource, IUpgradePreview
+)
+    : IEndorsedService,
+        ILedgerAccess,
+        ICallRecorder,
+        IWatchedService,
+        IPrefetchedService,
+        IBacklogSource,
+        IDomainSource,
+        IUpgradePreview
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -57,13 +65,9 @@ internal sealed class ReplicatedGrainService(
     /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
     public RemovalConsent Removals
     {
-        get;
-        set
-        {
-            field = value;
-            Array.ForEach(_applier.Features, feature => feature.Removals = value);
-        }
-    } = RemovalConsent.None;
+        get => Feature<UpgradePoll>().Removals;
+        set => Feature<UpgradePoll>().Removals = value;
+    }
 
     /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
     public MemberKeys Members
@@ -107,7 +111,8 @@ internal sealed class ReplicatedGrainService(
             Clock = clock,
         };
 
-    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options, Removals);
+    public IReadOnlyList<string> FindLosses(StateTable saved) =>
+        StoredStateCheck.FindLosses(classes, saved, Options, Removals);
 
     public UpgradePreview Preview(StateTable saved) => StoredStateCheck.Preview(classes, saved, Options, Removals);
 

@@ -16,9 +16,6 @@ internal abstract class BatchFeature
     /// <summary>Takes what the feature writes and deletes for a member. What expires is credited to whoever has paid for it.</summary>
     public GrowthCounters Growth { get; } = new();
 
-    /// <summary>The approved removals. Like the classes, they may only decide when the feature asks for a poll.</summary>
-    public RemovalConsent Removals { get; set; } = RemovalConsent.None;
-
     /// <summary>The table was replaced.</summary>
     public virtual void OnRestored() { }
 
@@ -30,7 +27,7 @@ internal abstract class BatchFeature
     public abstract OperationEffects EndBatch(OperationEffects effects, Instant now);
 
     /// <summary>When the feature needs a poll, in microseconds of agreed time; null for never. It changes no result.</summary>
-    public abstract long? NextDue(MemberKeys members);
+    public virtual long? NextDue(MemberKeys members) => null;
 
     /// <summary>Returns a step that runs no grain, and takes a poll's operation in place of scheduled work; null for none.</summary>
     /// <remarks>The runner runs the step. The applier asks too, to tell which item a failed operation has tried.</remarks>

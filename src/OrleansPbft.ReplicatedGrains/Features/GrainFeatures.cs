@@ -42,9 +42,15 @@ internal static class GrainFeatures
             new CallIdSweeper(state),
             new OutboxBacklog(state, observer),
             new EventEraser(state),
-            new HistorySweeper(state, classes),
-            new IndexBacklog(state, classes),
-            new MigrationBacklog(state, classes),
+            new HistorySweeper(state),
+            new IndexBacklog(state, classes.Indexes),
+            new MigrationBacklog(state),
+            new UpgradePoll(removals =>
+                classes.Indexes.NeedsFill(state)
+                || classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan)
+                || Retention.HasChanged(state, classes, removals)
+                || new RemovedTypes(state, classes).FindApproved(removals) is not null
+            ),
         ];
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>

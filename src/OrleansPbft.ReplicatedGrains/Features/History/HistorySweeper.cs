@@ -9,12 +9,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Each grain that has entries has one row, and a class's rows are sorted by the hour of their oldest entries. No row
 /// depends on the retention, so an upgrade changes that for all grains with one write.
 /// </remarks>
-/// <param name="classes">Only for asking for a poll. What expires follows from the state alone.</param>
-internal sealed class HistorySweeper(ServiceState state, GrainClasses classes) : BatchFeature
+internal sealed class HistorySweeper(ServiceState state) : BatchFeature
 {
     public const string Prefix = "~history-due/";
-
-    private Instant _notBefore;
 
     /// <summary>The key of the row of a grain whose oldest entry has this time, in microseconds.</summary>
     public static string KeyOf(GrainPath grain, long time) =>
@@ -28,22 +25,11 @@ internal sealed class HistorySweeper(ServiceState state, GrainClasses classes) :
         (((time / TimeSpan.MicrosecondsPerHour) + 1) * TimeSpan.MicrosecondsPerHour)
         + (days * TimeSpan.MicrosecondsPerDay);
 
-    public override void OnRestored() => _notBefore = default;
-
-    /// <remarks>Nobody may call after an upgrade, so a poll must store a new retention.</remarks>
     public override long? NextDue(MemberKeys members) =>
-        HistoryStore
-            .ReadClasses(state)
-            .Min(stored =>
-                classes.Find(stored.Grain) is { } grain && grain.Name == stored.Grain && new Retention(grain, stored).DaysWith(Removals) != stored.Days
-                    ? _notBefore.Microseconds
-                    : FindFirst(stored)?.Due
-            );
+        HistoryStore.ReadClasses(state).Min(stored => FindFirst(stored)?.Due);
 
     public override OperationEffects EndBatch(OperationEffects effects, Instant now)
     {
-        // The delay keeps a silo that was upgraded before the others from polling without a pause.
-        _notBefore = now.Plus(TimeSpan.FromSeconds(1));
         if (!effects.HasFlag(OperationEffects.Polled))
             return OperationEffects.None;
 

@@ -8,7 +8,18 @@ internal readonly struct Retention(GrainClass grain, ClassPeriod stored)
     public bool IsShorter =>
         grain.History?.Days is int days and > 0 && stored.Days is { } earlier && (earlier == 0 || days < earlier);
 
-    private string Name => Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
+    private string Name =>
+        Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
+
+    /// <summary>True if the state does not have the retention of some class yet.</summary>
+    public static bool HasChanged(ServiceState state, GrainClasses classes, RemovalConsent consent) =>
+        HistoryStore
+            .ReadClasses(state)
+            .Any(stored =>
+                classes.Find(stored.Grain) is { } grain
+                && grain.Name == stored.Grain
+                && new Retention(grain, stored).DaysWith(consent) != stored.Days
+            );
 
     /// <summary>The days that the state must have.</summary>
     public int? DaysWith(RemovalConsent consent) =>

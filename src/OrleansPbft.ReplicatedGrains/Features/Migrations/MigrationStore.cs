@@ -16,8 +16,8 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
 
     public GrainClass Class => grain;
 
-    /// <summary>True after an upgrade or an import, until <see cref="Update"/>.</summary>
-    public bool IsOutdated => IsNeeded && Stored?.Target != Target;
+    /// <summary>True after an upgrade or an import, if <see cref="Update"/> may begin a scan.</summary>
+    public bool NeedsScan => IsOutdated && state.Keys($"{grain.Name}/").Any();
 
     /// <summary>The progress, also in a read before the first outcome of this version.</summary>
     public MigrationProgress Progress => Advance(Stored);
@@ -26,6 +26,8 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
     public bool IsMigrating => grain.Version > 0 && Progress.IsMigrating;
 
     private bool IsNeeded => grain.Version > 0 || grain.Retirements is not [];
+
+    private bool IsOutdated => IsNeeded && Stored?.Target != Target;
 
     private MigrationProgress? Stored => state.Get<MigrationProgress>(ProgressPrefix + grain.Name);
 

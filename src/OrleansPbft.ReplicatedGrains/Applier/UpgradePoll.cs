@@ -1,0 +1,29 @@
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Asks for polls until <see cref="CallFeature.Reconcile"/> has fitted the state to new classes, because nobody may call.</summary>
+/// <remarks>It writes nothing, so it may compare the state with the classes.</remarks>
+/// <param name="isOutdated">Tells whether the state needs such a poll, given the approved removals.</param>
+internal sealed class UpgradePoll(Func<RemovalConsent, bool> isOutdated) : BatchFeature
+{
+    private bool _mayBeOutdated = true; // a state that has fitted the classes does so until the table is replaced
+    private Instant _notBefore;
+
+    /// <summary>The removals that the members have approved.</summary>
+    public RemovalConsent Removals { get; set; } = RemovalConsent.None;
+
+    public override void OnRestored() => (_mayBeOutdated, _notBefore) = (true, default);
+
+    public override OperationEffects EndBatch(OperationEffects effects, Instant now)
+    {
+        // The delay keeps a silo that was upgraded before the others from polling without a pause.
+        _notBefore = now.Plus(TimeSpan.FromSeconds(1));
+        return IsNeeded() ? OperationEffects.Scheduled : OperationEffects.None;
+    }
+
+    public override long? NextDue(MemberKeys members) => IsNeeded() ? _notBefore.Microseconds : null;
+
+    private bool IsNeeded() => _mayBeOutdated = _mayBeOutdated && isOutdated(Removals);
+}
