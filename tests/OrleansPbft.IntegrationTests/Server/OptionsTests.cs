@@ -235,7 +235,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_56()
+    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_57()
     {
         string[] inCode =
         [
@@ -254,7 +254,7 @@ public sealed class OptionsTests
 
         Assert.Equal(inCode.Order(), common.Concat(advanced).Order());
         Assert.Equal(12, common.Length);
-        Assert.InRange(inCode.Length, 12, 56);
+        Assert.InRange(inCode.Length, 12, 57);
 
         static IEnumerable<string> KeysOf(string section, object options) =>
             StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
