@@ -29,7 +29,15 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource
+)
+    : IEndorsedService,
+        ILedgerAccess,
+        ICallRecorder,
+        IWatchedService,
+        IPrefetchedService,
+        IBacklogSource,
+        IDomainSource,
+        IUpgradePreview
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -53,6 +61,13 @@ internal sealed class ReplicatedGrainService(
 
     /// <summary>The clients that may use the cluster; null if all may.</summary>
     public IClientList? ListedClients { get; set; }
+
+    /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
+    public RemovalConsent Removals
+    {
+        get => Feature<UpgradePoll>().Removals;
+        set => Feature<UpgradePoll>().Removals = value;
+    }
 
     /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
     public MemberKeys Members
@@ -96,7 +111,10 @@ internal sealed class ReplicatedGrainService(
             Clock = clock,
         };
 
-    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options);
+    public IReadOnlyList<string> FindLosses(StateTable saved) =>
+        StoredStateCheck.FindLosses(classes, saved, Options, Removals);
+
+    public UpgradePreview Preview(StateTable saved) => StoredStateCheck.Preview(classes, saved, Options, Removals);
 
     public bool IsPoll(ReadOnlySpan<byte> operation) => WorkScheduler.IsPoll(operation);
 
@@ -228,5 +246,5 @@ internal sealed class ReplicatedGrainService(
         );
 
     private GrainSettings GetSettings() =>
-        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores);
+        new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals);
 }

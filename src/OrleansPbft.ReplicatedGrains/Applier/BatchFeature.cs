@@ -1,4 +1,5 @@
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -26,7 +27,7 @@ internal abstract class BatchFeature
     public abstract OperationEffects EndBatch(OperationEffects effects, Instant now);
 
     /// <summary>When the feature needs a poll, in microseconds of agreed time; null for never. It changes no result.</summary>
-    public abstract long? NextDue(MemberKeys members);
+    public virtual long? NextDue(MemberKeys members) => null;
 
     /// <summary>Returns a step that runs no grain, and takes a poll's operation in place of scheduled work; null for none.</summary>
     /// <remarks>The runner runs the step. The applier asks too, to tell which item a failed operation has tried.</remarks>

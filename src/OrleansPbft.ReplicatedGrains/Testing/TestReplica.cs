@@ -23,6 +23,7 @@ internal sealed record TestOperation(
     string[]? Members = null,
     byte[]? Agreed = null,
     bool IsStateFull = false,
+    string[]? AllowedRemovals = null,
     ulong? Seed = null
 );
 
@@ -154,7 +155,11 @@ internal sealed class TestReplica : IGrainServiceObserver
             (Failure, LastCall) = (null, null);
         _service.Members = new([.. operation.Members ?? []], []);
         if (operation.Import is { } lines)
+        {
+            _service.Removals = new(operation.AllowedRemovals ?? []);
             _service.Restore(Parse(lines));
+        }
+
         var context = new OperationContext(
             new(operation.Client),
             new(operation.Microseconds),
