@@ -38,8 +38,8 @@ internal static class BacklogFindings
             yield return new(
                 "grains-unindexed",
                 null,
-                $"Grains that an index lacks, because its getter has failed: {unindexed}. Calls that change them may fail.",
-                "'pbft grains indexes TYPE' names the index, and 'pbft grains find TYPE INDEX --unindexed' lists the grains. Repair or delete them, or correct the getter in an upgrade."
+                $"Grains that an index lacks, because its getter or their migration has failed: {unindexed}. Calls that change them may fail.",
+                "'pbft grains indexes TYPE' names the index, and 'pbft grains find TYPE INDEX --unindexed' lists the grains. Repair or delete them, or correct the code in an upgrade."
             );
         }
 

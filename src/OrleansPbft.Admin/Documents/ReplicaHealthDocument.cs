@@ -81,7 +81,7 @@ public sealed record ReplicaHealthDocument
     /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
     public WaitingWorkDocument? OldestRequest { get; init; }
 
-    /// <summary>How many grains an index lacks because its getter has failed, summed over all indexes. Null for none.</summary>
+    /// <summary>How many grains an index lacks because its getter or their migration has failed, summed over all indexes. Null for none.</summary>
     public long? UnindexedGrains { get; init; }
 
     /// <summary>For how many grains a migration or the purge of retired values has failed. Null for none.</summary>

@@ -31,7 +31,7 @@ internal static class IndexesApi
             )
             .AllowApplication()
             .Produces<KeyPage>()
-            .WithSummary("A page of the grains for which the getter of an index fails.");
+            .WithSummary("A page of the grains that an index lacks, because its getter or their migration fails.");
     }
 
     private static Task<IResult> FindAsync(

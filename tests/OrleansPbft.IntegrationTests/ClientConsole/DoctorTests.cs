@@ -363,7 +363,7 @@ public sealed class DoctorTests
 
     [Theory]
     [InlineData("grains-unindexed", 0, null)]
-    [InlineData("grains-unindexed", 2, "because its getter has failed: 2.")]
+    [InlineData("grains-unindexed", 2, "its getter or their migration has failed: 2.")]
     [InlineData("grains-unmigrated", 0, null)]
     [InlineData("grains-unmigrated", 2, "migration or purge has failed: 2.")]
     public void The_median_number_of_failed_grains_is_reported(string code, int count, string? cause)

@@ -86,7 +86,7 @@ function showFills(type, indexes) {
   return el('ul', { class: 'warning notices' }, ...indexes.map(({ name, state, scanned, unindexed, lacking }) =>
     el('li', {},
       state === 'Ready' ? null : `The index ${name} is ${state.toLowerCase()}: ${plural(scanned, 'grain')} so far. `,
-      unindexed > 0 ? `The index ${name} lacks ${plural(unindexed, 'grain')}, for which its getter has failed: ` : null,
+      unindexed > 0 ? `The index ${name} lacks ${plural(unindexed, 'grain')}, for which its getter or a migration has failed: ` : null,
       ...lacking.keys.flatMap((key, i) => [i > 0 ? ', ' : null, linkToGrain(type, key, key)]),
       lacking.next ? ', …' : null,
       state === 'Filling' ? el('progress', { 'aria-label': `Filling ${name}` }) : null)));
@@ -98,7 +98,7 @@ function showMigration(type, pages) {
   const work = version > 0 ? `Migrating to version ${version}` : 'Purging retired values';
   return el('ul', { class: 'warning notices' },
     isScanning ? el('li', {}, `${work}: ${plural(scanned, 'grain')} so far.`, el('progress', { 'aria-label': work })) : null,
-    failed > 0 ? el('li', {}, `${plural(failed, 'grain')} failed. The replicas try again, at least once an hour.`) : null,
+    failed > 0 ? el('li', {}, `The migration has failed for ${plural(failed, 'grain')}. The replicas try again, at least once an hour.`) : null,
     ...pages.flatMap((page) => page.failures).map(({ key, migration, error }) =>
       el('li', {}, linkToGrain(type, key, key), ` (${migration > 0 ? `migration ${migration}` : 'purge'}): ${error ?? ''}`)));
 }
