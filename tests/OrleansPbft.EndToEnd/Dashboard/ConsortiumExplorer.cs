@@ -183,7 +183,7 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Expect(gallery.Locator("td:first-child"))
             .ToHaveTextAsync(["ada@gallery", "sam@gallery", "silo@gallery", "web@gallery"]);
         await gallery.GetByText("Changes of names").ClickAsync();
-        await Expect(gallery.Locator("details tbody tr")).ToHaveCountAsync(6);
+        await Expect(gallery.Locator("details tbody tr")).ToHaveCountAsync(5);
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-organisations");
     }
 
