@@ -4,7 +4,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Serialization.Configuration;
 using Orleans.Serialization.TypeSystem;
-using OrleansPbft.Tests;
 
 namespace OrleansPbft.Values.Tests;
 
@@ -20,40 +19,11 @@ internal sealed class GeneratedProgram(Assembly assembly) : TypeResolver
 
     private readonly CachedTypeResolver _otherTypes = new();
 
-    /// <summary>Runs the compiler with Orleans' generator, and then the weaver, which must have no objection.</summary>
     public static async Task<GeneratedProgram> BuildAsync(Case[] cases, Release release, DirectoryInfo parent)
     {
-        var stem = Path.Combine(parent.CreateSubdirectory($"{release}").FullName, Name);
-        var (source, output, tests) = ($"{stem}.cs", $"{stem}.dll", typeof(IProbe).Assembly.Location);
-        await File.WriteAllTextAsync(source, Probe.SourceOf(cases, release, Interlocked.Increment(ref s_version)));
-        var compiling = ReadOwn("pbft-compiler.txt", "/reference:", "Orleans.CodeGenerator.dll")
-            .Concat([$"/reference:{tests}", $"/out:{output}", "/target:library", "/warn:0", source])
-            .Select(static argument => $"\"{argument.Replace("\"", "", StringComparison.Ordinal)}\"");
-        await File.WriteAllLinesAsync($"{stem}.compiler", compiling);
-        await RunAsync("Compiler", "/noconfig", $"@{stem}.compiler");
-
-        string[] weaving =
-        [
-            .. ReadOwn("pbft-weaver.rsp", "reference="),
-            $"reference={tests}",
-            $"assembly={output}",
-            "strict=true",
-        ];
-        await File.WriteAllLinesAsync($"{stem}.weaver", weaving);
-        await RunAsync("Weaver", $"{stem}.weaver");
-        await using var image = File.OpenRead(output);
-        return new(new AssemblyLoadContext($"{release}").LoadFromStream(image));
-
-        static IEnumerable<string> ReadOwn(string file, params string[] wanted) =>
-            File.ReadLines(Path.Combine(ProgramProcess.PathOf("Intermediate"), file))
-                .Where(line => wanted.Any(line.Contains));
-
-        async Task RunAsync(string tool, params string[] arguments)
-        {
-            await using var process = ProgramProcess.Start(tool, arguments);
-            if (await process.ExitAsync(5 * SafetyNet.Limit) != 0)
-                Assert.Fail($"{tool} has failed.\n{process.Output}{process.Errors}\n{string.Join<Case>('\n', cases)}");
-        }
+        var source = Probe.SourceOf(cases, release, Interlocked.Increment(ref s_version));
+        var folder = parent.CreateSubdirectory($"{release}");
+        return new(await Toolchain.BuildAsync(Name, source, folder, isForSilo: true, string.Join<Case>('\n', cases)));
     }
 
     public Type[] GrainsOf(Case of) => [ResolveType($"{of.Name}.{of.Name}"), ResolveType("Target")];
