@@ -236,14 +236,16 @@ public sealed partial class SchemaTests : IDisposable
         TesterOf(typeof(MoreRights)).Import(lines);
     }
 
-    [Theory]
-    [InlineData(typeof(ReusedId), "points")]
-    [InlineData(typeof(Charge), "fee")] // a downgrade
-    public async Task A_retired_id_cannot_be_reused_even_if_the_class_was_never_called(Type third, string member)
+    [Fact]
+    public async Task A_retired_id_serves_only_its_old_member_even_if_the_class_was_never_called()
     {
-        var second = Upgrade(await StoreAsync(new Charge(3, 500)), typeof(RetiredFee));
+        var first = await StoreAsync(new Charge(3, 500));
+        var second = Upgrade(first, typeof(RetiredFee));
 
-        AssertRefused($"{member} would get the discarded values of '0'. Keep .Retired", () => Upgrade(second, third));
+        AssertRefused("points would get the discarded values of '0'. Keep .Retired", () =>
+            Upgrade(second, typeof(ReusedId))
+        );
+        Assert.Equal(await ShowAsync(first), await ShowAsync(Upgrade(second, typeof(Charge))));
         Assert.Equal("{'cents':500,'points':0}", await ShowAsync(Upgrade(second, typeof(FreshId))));
     }
 
@@ -342,7 +344,7 @@ public sealed partial class SchemaTests : IDisposable
             problem =>
                 AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.Export()))
         );
-        remedied.Import(old.Export());
+        remedied.Import(old.Export(), "*");
         remedied.RunReminders();
 
         Assert.Equal(
@@ -414,7 +416,7 @@ public sealed partial class SchemaTests : IDisposable
         var next = new ReplicatedGrainTester(typeof(Replaced.Clerk));
 
         next.CheckSchema(_file);
-        next.Import(old.Export());
+        next.Import(old.Export(), "*");
         next.RunReminders();
 
         Assert.Equal("""{"$fields":{"net":497}}""", $"{await next.GetStateAsync<Replaced.IClerk>("a", Cancelled)}");
@@ -572,7 +574,7 @@ public sealed partial class SchemaTests : IDisposable
             Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Postponements);
         }
 
-        remedied.Import(TestReplica.Export(service.State));
+        remedied.Import(TestReplica.Export(service.State), "*");
         remedied.Time = old.Time.AddHours(1);
         remedied.RunReminders();
 
@@ -686,7 +688,7 @@ public sealed partial class SchemaTests : IDisposable
     private static ReplicatedGrainTester Upgrade(ReplicatedGrainTester old, Type type)
     {
         var next = TesterOf(type);
-        next.Import(old.Export());
+        next.Import(old.Export(), "*");
         return next;
     }
 

@@ -26,6 +26,7 @@ internal sealed class GrainClass
             .ToLookup(member => Constructor.IsInjected(member.Field.FieldType));
         Fields = new(type, new(fields[false], Codecs, TypeMember.RetiredBy(type, IsOurs)));
         ServiceFields = [.. fields[true]];
+        Upcasters = new(type);
         Facets = [.. DefaultStateOf(type), .. Constructor.Facets];
         HasActivation = type.GetInterfaceMap(typeof(IGrainBase))
             .TargetMethods.Any(static method =>
@@ -92,6 +93,13 @@ internal sealed class GrainClass
             .. Type.GetCustomAttributes<RetiredStateAttribute>(inherit: true)
                 .Select(static retired => retired.Name)
                 .Order(StringComparer.Ordinal),
+        ];
+
+    public string[] RetiredEvents =>
+        field ??= [
+            .. Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true)
+                .Select(static retired => retired.Name)
+                .Distinct(),
         ];
 
     /// <summary>
@@ -168,6 +176,8 @@ internal sealed class GrainClass
             .TargetMethods.Any(static method => method.IsDefined(typeof(AllowWhenFullAttribute)));
 
     public GrainCallbacks Callbacks { get; }
+
+    public Upcasters Upcasters { get; }
 
     /// <summary>Null if the class keeps no history.</summary>
     public KeepHistoryAttribute? History { get; }
@@ -257,8 +267,7 @@ internal sealed class GrainClass
     public bool AllowsSubscriber(GrainClass subscriber) =>
         _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 
-    public bool RetiresEvent(string name) =>
-        Type.GetCustomAttributes<RetiredEventAttribute>(inherit: true).Any(retired => retired.Name == name);
+    public bool RetiresEvent(string name) => RetiredEvents.Contains(name);
 
     /// <param name="key">The grain's key; null for all grains.</param>
     /// <param name="reader">See <see cref="GrainTransaction.DescribeReader"/>.</param>
@@ -290,7 +299,7 @@ internal sealed class GrainClass
             if (kind == typeof(ReplicatedGrain<>) || kind == typeof(ReplicatedJournaledGrain<,>))
                 yield return GrainFacet.OfState(GrainFacet.DefaultState, arguments[0], Codecs);
             if (kind == typeof(ReplicatedJournaledGrain<,>))
-                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Codecs);
+                yield return GrainFacet.OfJournal(arguments[0], arguments[1], Upcasters, Codecs);
         }
     }
 }

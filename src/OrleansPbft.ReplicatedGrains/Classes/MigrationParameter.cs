@@ -83,7 +83,7 @@ internal sealed class MigrationParameter
             return value;
 
         // The grain was last written before the member got its id, or before it existed.
-        var retired = new SchemaStore(transaction.State, transaction.Classes).FindRetired(_grain, _state, _key!);
+        var retired = new SchemaStore(transaction.State, transaction.Classes).FindRetired(_grain, _owner!.Type, _key!);
         foreach (var former in retired?.Children ?? [])
         {
             if (members.Find(former.Key) is { } older)

@@ -7,7 +7,7 @@ internal static class GrainFeatures
 {
     public static RowKind[] Rows { get; } =
     [
-        new(CollectionHeader.Entries, OnImport.Copy),
+        new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
         .. ClientDirectory.Rows,
         .. Reminders.Rows,
         .. ForCalls().SelectMany(static feature => feature.Rows),
@@ -42,8 +42,8 @@ internal static class GrainFeatures
             new CallIdSweeper(state),
             new OutboxBacklog(state, observer),
             new EventEraser(state),
-            new HistorySweeper(state),
-            new IndexBacklog(state, classes.Indexes),
+            new HistorySweeper(state, classes),
+            new IndexBacklog(state, classes),
             new MigrationBacklog(state, classes),
         ];
 

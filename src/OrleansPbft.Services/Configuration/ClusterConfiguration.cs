@@ -51,6 +51,7 @@ internal sealed class ClusterConfiguration
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
         Program = Named(Setting.Program);
+        Removals = ReadRemovals();
         if (Settings.ContainsKey(Setting.RecoveredFrom))
         {
             Text(Setting.RecoveredFrom);
@@ -140,6 +141,9 @@ internal sealed class ClusterConfiguration
     /// </summary>
     public ImmutableSortedDictionary<string, string> Program { get; }
 
+    /// <summary>The removals that the members have approved with the last upgrade.</summary>
+    public RemovalConsent Removals { get; }
+
     /// <summary>
     /// The checkpoint at which the cluster began, if it was founded from existing data, such as a backup file. The
     /// default value if the cluster began with an empty state.
@@ -222,7 +226,12 @@ internal sealed class ClusterConfiguration
 
     /// <summary>Says how a program differs from the agreed one ("Bank.Grains has changed"); null if equal.</summary>
     public string? DescribeDifference(IReadOnlyDictionary<string, string> program) =>
-        Program.IsEmpty ? null : ProgramDifference.Describe(Program, program);
+        Program.IsEmpty
+            ? null
+            : ProgramDifference.Describe(
+                Program,
+                program.Where(static setting => !Setting.IsRemoval(setting.Key)).ToDictionary()
+            );
 
     private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 
@@ -319,6 +328,20 @@ internal sealed class ClusterConfiguration
             $"Two clients have the key {key.Fingerprint}."
         );
         return clients;
+    }
+
+    /// <remarks>A recovered cluster may adopt a build that still has a type, so that approval holds only for its program.</remarks>
+    private RemovalConsent ReadRemovals()
+    {
+        Require(!Settings.ContainsKey(Setting.Removal + "*"), "The members approve each removal by its name.");
+        return new(
+            from setting in Named(Setting.Removal)
+            let name = setting.Key[Setting.Removal.Length..]
+            where !name.StartsWith($"{Removal.Type}:", StringComparison.Ordinal)
+                || Program.IsEmpty
+                || setting.Value == NextProgram.ApprovalFor(Program)
+            select name
+        );
     }
 
     private RoleAuthorityList ReadRoleAuthority()

@@ -7,8 +7,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Writes and reads the histories of grains (ADR 0078).</summary>
 internal sealed class HistoryFeature : CallFeature
 {
-    private const string PeriodsKey = "~history-classes";
-
     private static readonly (HistoryParts Part, GrainData Right)[] Rights =
     [
         (HistoryParts.Values, GrainData.State),
@@ -20,9 +18,9 @@ internal sealed class HistoryFeature : CallFeature
 
     public override RowKind[] Rows =>
         [
-            new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored),
-            new(PeriodsKey, OnImport.Copy),
-            new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored),
+            new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored) { IsByType = true },
+            new(HistoryStore.ClassesKey, OnImport.Copy),
+            new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
         ];
 
     /// <summary>Appends to the history of a built-in subject. Nothing erases such a history, and it never expires.</summary>
@@ -92,7 +90,17 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes).Save(call.State);
+    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
+
+    /// <summary>Forgets the type's retention, so that a later type of its name has its own.</summary>
+    public override bool TryDeleteOneOf(RunningCall call, string type)
+    {
+        var periods = HistoryStore.ReadClasses(call.State);
+        if (periods.RemoveAll(stored => stored.Grain == type) == 0)
+            return false;
+        call.State.Put(HistoryStore.ClassesKey, periods);
+        return true;
+    }
 
     public override void OnLoaded(GrainActivation grain)
     {
@@ -112,10 +120,45 @@ internal sealed class HistoryFeature : CallFeature
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
         grain.History is null ? [] : paths.Select(HistoryStore.Predict);
 
+    /// <summary>Reads the events of all entries, because a history keeps them long after their log has dropped them.</summary>
+    public override void FindLosses(StoredStateCheck check)
+    {
+        foreach (var grain in check.Classes.All.Where(grain => !check.Losses.ContainsKey(grain.Name)))
+        {
+            var losses =
+                from row in check.State.RangeBytes($"{HistoryStore.Prefix}{grain.Name}/")
+                where HistoryStore.IsEntry(row.Key)
+                let path = GrainPath.OfPrefix(row.Key[HistoryStore.Prefix.Length..])
+                from kept in check.State.Decode<StoredEntry>(row.Bytes).Events
+                let published = new StoredEvent(default, default, path.Key, kept.Name, kept.Data, kept.Namespace)
+                let loss = EventFeature.FindLoss(check, grain, published)
+                where loss is not null
+                select $"The history of {path} would have an unreadable event. {loss} See 'pbft docs grain-changes events-and-waiting-work'.";
+            if (losses.FirstOrDefault() is { } first)
+                check.Losses.Add(grain.Name, first);
+        }
+    }
+
+    public override IEnumerable<Removal> FindRemovals(StoredStateCheck check) =>
+        from stored in HistoryStore.ReadClasses(check.State)
+        join grain in check.Classes.All on stored.Grain equals grain.Name
+        let retention = new Retention(grain, stored)
+        where retention.IsShorter
+        select retention.Describe(check.State);
+
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
-        if (key == PeriodsKey)
+        if (key == HistoryStore.ClassesKey)
+        {
+            if (
+                HistoryStore
+                    .ReadClasses(check.State)
+                    .Exists(static one => one.Days is < 0 or > KeepHistoryAttribute.MaxDays)
+            )
+                return "its days are out of range.";
             ReadPeriods(check.State, check.Classes).Save(check.State);
+        }
+
         return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
             ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(
                 key,
@@ -124,8 +167,14 @@ internal sealed class HistoryFeature : CallFeature
             : null;
     }
 
-    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes) =>
-        new(state, PeriodsKey, classes, static grain => grain.History is not null);
+    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes, RemovalConsent? consent = null) =>
+        new(
+            state,
+            HistoryStore.ClassesKey,
+            classes,
+            static grain => grain.History is not null,
+            (grain, stored) => new Retention(grain, stored).DaysWith(consent ?? RemovalConsent.None)
+        );
 
     /// <summary>Reads a page, with the parts that the caller may see.</summary>
     private GrainHistoryPage Read(BuiltInCall call)

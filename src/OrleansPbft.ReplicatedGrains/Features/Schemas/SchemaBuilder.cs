@@ -125,6 +125,7 @@ internal sealed class SchemaBuilder
                 .Methods.SelectMany(static entry => DescribeTuples(entry.Method.Name, entry.Method))
                 .DistinctBy(static line => line.Key),
             .. Retire(_grain.RetiredStates),
+            .. _grain.RetiredEvents.Select(static name => new SchemaLine(SchemaKind.RetiredEvent, name)),
             .. _grain.Migrations.Select(static migration => new SchemaLine(SchemaKind.Migration, $"{migration.Number}")
             {
                 Name = migration.Name,
@@ -224,6 +225,7 @@ internal sealed class SchemaBuilder
         {
             Name = NameOf(codec.Type),
             Bases = bases is [] ? null : string.Join(',', bases),
+            Source = codec.Type,
             Children =
             [
                 .. members.Members.Zip(members.Children, DescribeMember),
