@@ -86,10 +86,15 @@ internal static class UpgradeCommand
                 );
             if (removals is not [] && !consents)
                 throw new OfflineTaskException(Removal.Refuse(removals, Remedy));
-            NextProgram.Save(folder, NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name)));
+            NextProgram.Save(
+                folder,
+                NextProgram.WithRemovals(program, removals.Select(static removal => removal.Name))
+            );
             return CommandOutput.Done(
                 [
-                    difference is null ? "This build has the agreed program." : $"This build is another program: {difference}.",
+                    difference is null
+                        ? "This build has the agreed program."
+                        : $"This build is another program: {difference}.",
                     $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and "
                         + (removals is [] ? "loses no value of a grain." : "makes these removals:"),
                     .. removals.Select(static removal => $"  * {removal}"),
@@ -108,18 +113,26 @@ internal static class UpgradeCommand
             "propose",
             "Propose the build that you have checked. Before it takes effect, each member must have checked it or started it."
         );
-        var allowsRemovals = command.AddFlag("--allow-removal", "Also propose the removals that your check has listed.");
+        var allowsRemovals = command.AddFlag(
+            "--allow-removal",
+            "Also propose the removals that your check has listed."
+        );
         var member = new MemberOptions(context, command);
         return member.WithProposal(
             (edit, parse) =>
             {
                 var program = NextProgram.Load(member.FolderOf(parse))
                     ?? throw new UsageException("Run 'cluster upgrade check' with the new build first.");
-                if (program.Keys.Where(Setting.IsRemoval).ToArray() is [_, ..] removals && !parse.GetValue(allowsRemovals))
+                if (
+                    program.Keys.Where(Setting.IsRemoval).ToArray() is [_, ..] removals
+                    && !parse.GetValue(allowsRemovals)
+                )
                     throw new UsageException(
                         $"This build removes data: {string.Join(", ", removals.Select(static name => name[Setting.Removal.Length..]))}. To propose that, add --allow-removal."
                     );
-                foreach (var name in edit.Current.Program.Keys.Concat(edit.Current.Settings.Keys.Where(Setting.IsRemoval)))
+                foreach (
+                    var name in edit.Current.Program.Keys.Concat(edit.Current.Settings.Keys.Where(Setting.IsRemoval))
+                )
                     edit.Settings.Remove(name);
                 edit.Set(program);
             }

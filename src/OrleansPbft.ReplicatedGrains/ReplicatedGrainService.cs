@@ -29,7 +29,15 @@ internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,
     IGrainServiceObserver? observer = null
-) : IEndorsedService, ILedgerAccess, ICallRecorder, IWatchedService, IPrefetchedService, IBacklogSource, IDomainSource, IUpgradePreview
+)
+    : IEndorsedService,
+        ILedgerAccess,
+        ICallRecorder,
+        IWatchedService,
+        IPrefetchedService,
+        IBacklogSource,
+        IDomainSource,
+        IUpgradePreview
 {
     public const string TableName = ExportedEntry.GrainsTable;
 
@@ -105,7 +113,8 @@ internal sealed class ReplicatedGrainService(
             Clock = clock,
         };
 
-    public IReadOnlyList<string> FindLosses(StateTable saved) => StoredStateCheck.FindLosses(classes, saved, Options, Removals);
+    public IReadOnlyList<string> FindLosses(StateTable saved) =>
+        StoredStateCheck.FindLosses(classes, saved, Options, Removals);
 
     public UpgradePreview Preview(StateTable saved) => StoredStateCheck.Preview(classes, saved, Options, Removals);
 

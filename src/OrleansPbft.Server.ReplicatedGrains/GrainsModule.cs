@@ -50,7 +50,12 @@ internal sealed class GrainsModule : IGrainsModule
             .Run(TypesIn(silo), silo.GetService<IServiceProviderIsKeyedService>())
             .Problems.Select(static finding => finding.Problem);
 
-    public void Configure(IReplicatedService service, EpochContext cluster, IClientList? clients, RemovalConsent removals)
+    public void Configure(
+        IReplicatedService service,
+        EpochContext cluster,
+        IClientList? clients,
+        RemovalConsent removals
+    )
     {
         if (service is not ReplicatedGrainService grains)
             return;

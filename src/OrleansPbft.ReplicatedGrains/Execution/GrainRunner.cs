@@ -235,7 +235,10 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var work = scheduler.Take(due);
         var taken = State.Save();
         var effects = ordered.Effects = Ran | work.Effects;
-        if (new RemovedTypes(State, classes).IsGone(work.Grain) && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain)))
+        if (
+            new RemovedTypes(State, classes).IsGone(work.Grain)
+            && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain))
+        )
             return Complete(call, Done(True), (work.Path, work.Name));
         try
         {

@@ -39,7 +39,13 @@ internal sealed class StoredStateCheck(
     /// <inheritdoc cref="ValueReader.CheckEnum"/>
     public Action<Type, string>? CheckEnum { get; set; }
 
-    public ValueReader Reader => new(transaction, IsExact: true) { Missing = missing, CheckEnum = CheckEnum, Retired = Retired };
+    public ValueReader Reader =>
+        new(transaction, IsExact: true)
+        {
+            Missing = missing,
+            CheckEnum = CheckEnum,
+            Retired = Retired,
+        };
 
     public RetiredValues Retired { get; init; } = new();
 
@@ -107,7 +113,9 @@ internal sealed class StoredStateCheck(
     public void Begin(CallFeature[] features, RemovalConsent consent)
     {
         Array.ForEach(features, feature => feature.BeginCheck(this));
-        foreach (var grain in Classes.All.Where(grain => new RemovedTypes(State, Classes).IsBeingDeleted(grain, consent)))
+        foreach (
+            var grain in Classes.All.Where(grain => new RemovedTypes(State, Classes).IsBeingDeleted(grain, consent))
+        )
             Losses[grain.Name] =
                 $"The removal {RemovedTypes.NameOf(grain.Name)} is approved, and its rows are not all deleted yet. Try again when they are, or give the new grain type another name.";
     }
@@ -145,7 +153,10 @@ internal sealed class StoredStateCheck(
         var features = GrainFeatures.ForCalls();
         var check = new StoredStateCheck(scan, options)
         {
-            GoneTypes = [.. new RemovedTypes(values, classes).All.Where(type => assumed.Allows(RemovedTypes.NameOf(type)))],
+            GoneTypes =
+            [
+                .. new RemovedTypes(values, classes).All.Where(type => assumed.Allows(RemovedTypes.NameOf(type))),
+            ],
         };
         var losses = check.Losses;
         check.Begin(features, begun);

@@ -33,8 +33,7 @@ internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedS
         var found = new UpgradePreview([], [], []);
         foreach (var (service, table) in services.Zip(state.OpenTables().Skip(1)))
         {
-            var (losses, removals, work) =
-                (service as IUpgradePreview)?.Preview(table)
+            var (losses, removals, work) = (service as IUpgradePreview)?.Preview(table)
                 ?? new([.. (service as IEndorsedService)?.FindLosses(table) ?? []], [], []);
             found = new([.. found.Losses, .. losses], [.. found.Removals, .. removals], [.. found.Work, .. work]);
         }

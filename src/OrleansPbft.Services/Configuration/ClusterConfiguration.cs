@@ -337,7 +337,8 @@ internal sealed class ClusterConfiguration
         return new(
             from setting in Named(Setting.Removal)
             let name = setting.Key[Setting.Removal.Length..]
-            where !name.StartsWith($"{Removal.Type}:", StringComparison.Ordinal)
+            where
+                !name.StartsWith($"{Removal.Type}:", StringComparison.Ordinal)
                 || Program.IsEmpty
                 || setting.Value == NextProgram.ApprovalFor(Program)
             select name

@@ -31,7 +31,10 @@ internal static class NextProgram
     public static Dictionary<string, string> WithRemovals(
         IReadOnlyDictionary<string, string> program,
         IEnumerable<string> removals
-    ) => program.Concat(removals.Select(name => KeyValuePair.Create(Setting.Removal + name, ApprovalFor(program)))).ToDictionary();
+    ) =>
+        program
+            .Concat(removals.Select(name => KeyValuePair.Create(Setting.Removal + name, ApprovalFor(program))))
+            .ToDictionary();
 
     /// <summary>The value of a removal's setting. It names the program, so each upgrade's proposal shows all its removals.</summary>
     public static string ApprovalFor(IReadOnlyDictionary<string, string> program) =>

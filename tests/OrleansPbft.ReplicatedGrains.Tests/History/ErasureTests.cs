@@ -111,8 +111,16 @@ public sealed class ErasureTests
         _grains.RunScheduled();
         string[] planted =
         [
-            "Dossier/", "~entry/", "~event-last/", "~event-of/", "~event/", "~history-due/", "~history/", "~reminder/",
-            "~subscriber/", "~subscription/",
+            "Dossier/",
+            "~entry/",
+            "~event-last/",
+            "~event-of/",
+            "~event/",
+            "~history-due/",
+            "~history/",
+            "~reminder/",
+            "~subscriber/",
+            "~subscription/",
         ];
         _grains = _grains.UpgradeTo(["type:Other"], typeof(RemovalTests.Plain.Badge));
         _grains.Poll();

@@ -36,7 +36,10 @@ public sealed class GetterCodeTests
     }
 
     private static string DefinitionOf<TGrain>(string index) =>
-        new GrainClasses([typeof(TGrain)], new ServiceCollection().BuildServiceProvider()).All[0].GetIndex(index).Definition;
+        new GrainClasses([typeof(TGrain)], new ServiceCollection().BuildServiceProvider())
+            .All[0]
+            .GetIndex(index)
+            .Definition;
 
     private sealed record Facts([property: Id(0)] string Serial, [property: Id(1)] string Maker, Grade Grade);
 

@@ -49,6 +49,26 @@ internal sealed record Activation(int Member, long Value);
 /// <summary>An indexed property, whose getter multiplies a member by a factor.</summary>
 internal sealed record GrainIndex(string Name, int Member, int Factor);
 
+/// <summary>
+/// A migration that computes members from others, which are retired, or a member from itself. It doubles each value and
+/// adds its own number, so that a missing, repeated or reordered run shows.
+/// </summary>
+/// <param name="Moves">The sources have one store, and so have the targets.</param>
+/// <param name="IsBroken">True if it throws after its changes: for the grain "a", or else for each second page.</param>
+internal sealed record Migration(int Number, ImmutableList<(Member From, int To)> Moves, bool IsBroken)
+{
+    public Store Source => Moves[0].From.Store;
+
+    /// <summary>A page has one entry.</summary>
+    public bool IsPaged => Source.IsCollection;
+
+    /// <summary>True if it reads a retired state or collection, and false if it reads one member.</summary>
+    public bool ReadsStore { get; init; }
+
+    public override string ToString() =>
+        $"{Number}{(IsBroken ? " (broken)" : "")}: {string.Join(", ", Moves.Select(static move => $"{move.From} to {move.To}"))}";
+}
+
 /// <summary>One version of an application, which has one class of grains.</summary>
 internal sealed record AppVersion(int Seed, int Number)
 {
@@ -58,6 +78,8 @@ internal sealed record AppVersion(int Seed, int Number)
     public ImmutableList<Member> Retired { get; init; } = [];
 
     public ImmutableList<GrainIndex> Indexes { get; init; } = [];
+
+    public ImmutableList<Migration> Migrations { get; init; } = [];
 
     public Activation? Activation { get; init; }
 
@@ -79,6 +101,11 @@ internal sealed record AppVersion(int Seed, int Number)
 
     /// <summary>True if even a call that writes nothing makes a grain exist.</summary>
     public bool HasFieldsOrActivation => Activation is not null || Stores.Contains(Store.Fields);
+
+    /// <summary>True if the upgrade from the other version discards something, so that it needs consent.</summary>
+    public bool RemovesDataOf(AppVersion old) =>
+        Retired.Count > old.Retired.Count
+        || (HistoryDays > 0 && (old.HistoryDays == 0 || old.HistoryDays > HistoryDays));
 
     public Member? Find(int id) => Members.Find(member => member.Id == id);
 

@@ -28,20 +28,58 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
     {
         var next = new Deployment(model.UpgradeTo(version), assembly, occurred);
         next.Tester.Time = Tester.Time;
-        next.Tester.Import(Tester.Export());
+        var state = Tester.Export();
+        if (version.RemovesDataOf(Version))
+        {
+            Assert.Throws<InvalidDataException>(() => next.Tester.Import(state));
+            next.Tester.Import(state, allowedRemovals: "*");
+        }
+        else
+        {
+            next.Tester.Import(state);
+        }
+
         return next;
+    }
+
+    /// <summary>Makes a call. It must be refused if a migration of the grain fails, and may be while pages are left.</summary>
+    /// <returns>False if the call was refused.</returns>
+    public async Task<bool> TryCallAsync(string key, Func<IGeneratedGrain, Task> call)
+    {
+        var isBlocked = model.Blocked.Contains(key);
+        try
+        {
+            await call(Client.GetGrain(Tester, key));
+        }
+        catch (PbftMigrationPendingException) when (isBlocked || MayHavePagesLeft(key))
+        {
+            occurred.Add(isBlocked ? Occurrence.CallRefusedAfterFailedMigration : Occurrence.CallRefusedBetweenPages);
+            return false;
+        }
+
+        Assert.False(isBlocked, $"The grain {key} has answered, although its migration fails.");
+        return true;
     }
 
     /// <summary>Runs the scheduled work, and then compares all answers.</summary>
     public async Task SettleAsync()
     {
-        Tester.RunReminders();
+        try
+        {
+            Tester.RunReminders();
+        }
+        catch (PbftOperationException failure) when (model.Blocked.Count > 0 && failure.Message.Contains("is broken"))
+        {
+            occurred.Add(Occurrence.FailedMigrationReported);
+        }
+
         IsSettled = true;
         if (model.Expire(Tester.Time) > 0)
             occurred.Add(Occurrence.EntryExpired);
         if (model.History.Exists(call => call.HasExpired(call.Days, Tester.Time)))
             occurred.Add(Occurrence.EntryOutlivedItsFirstRetention);
 
+        Compare("The failed migrations", model.Blocked.Order(), await GetFailedAsync());
         await CompareIndexesAsync();
         foreach (var key in Keys)
         {
@@ -51,9 +89,11 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
         }
     }
 
-    public async Task CompareValuesAsync(string key)
+    public Task CompareValuesAsync(string key)
     {
-        Compare($"The values of {key}", Print(model.Read(key)), Print(await Client.GetGrain(Tester, key).Read()));
+        return TryCallAsync(key, async grain =>
+            Compare($"The values of {key}", Print(model.Read(key)), Print(await grain.Read()))
+        );
 
         static IEnumerable<string> Print(Dictionary<int, long[]> grain) =>
             grain
@@ -61,41 +101,66 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
                 .Select(static member => $"{member.Key}=[{string.Join(',', member.Value)}]");
     }
 
-    /// <summary>An index may say that it is not ready after an upgrade, but must never give a wrong answer.</summary>
+    /// <summary>After an upgrade, an index may say that it is not ready. It must never give a wrong answer.</summary>
     public async Task CompareIndexesAsync()
     {
-        foreach (var index in Version.Indexes)
+        try
         {
-            try
-            {
-                var listed = model.List(index).ToArray();
-                await CompareAsync($"The index {index.Name}", ValueRange.All, listed);
-                foreach (var same in listed.GroupBy(static entry => entry.Value))
-                    await CompareAsync($"The index {index.Name} at {same.Key}", ValueRange.Of(same.Key), same);
-            }
-            catch (PbftIndexNotReadyException) when (!IsSettled)
-            {
-                occurred.Add(Occurrence.IndexNotReady);
-            }
-
-            async Task CompareAsync(string what, ValueRange range, IEnumerable<(long Value, string Key)> expected) =>
-                Compare(
-                    what,
-                    expected.Select(static entry => entry.Key),
-                    (await Client.FindAsync(Tester, index.Name, range)).Keys
-                );
+            foreach (var index in Version.Indexes)
+                await CompareIndexAsync(index);
+        }
+        catch (PbftIndexNotReadyException) when (!IsSettled)
+        {
+            occurred.Add(Occurrence.IndexNotReady);
         }
     }
+
+    private async Task CompareIndexAsync(GrainIndex index)
+    {
+        // A grain whose migration was corrected may be left out too, until the scan has tried it again.
+        var leftOut = model.Blocked.Union(IsSettled ? [] : await GetFailedAsync()).ToArray();
+        var listed = model.List(index).ExceptBy(leftOut, static entry => entry.Key).ToArray();
+        await CompareAsync(index.Name, ValueRange.All, listed);
+        foreach (var same in listed.GroupBy(static entry => entry.Value))
+            await CompareAsync($"{index.Name} at {same.Key}", ValueRange.Of(same.Key), same);
+
+        async Task CompareAsync(string name, ValueRange range, IEnumerable<(long Value, string Key)> expected)
+        {
+            var page = await Client.FindAsync(Tester, index.Name, range);
+            Compare(
+                $"The index {name}",
+                [.. expected.Select(static entry => entry.Key), $"without {leftOut.Length}"],
+                [.. page.Keys, $"without {page.Unindexed}"]
+            );
+        }
+    }
+
+    /// <summary>Lists the grains whose migration is reported as failed. The number 0 stands for a purge.</summary>
+    private async Task<IEnumerable<string>> GetFailedAsync() =>
+        from failure in (await Client.GetMigrationStatusAsync(Tester)).Failures
+        where failure.Migration > 0
+        select failure.Key;
+
+    private bool MayHavePagesLeft(string key) =>
+        !IsSettled && model.Grains.ContainsKey(key) && Version.Migrations.Exists(static migration => migration.IsPaged);
 
     /// <summary>Each unique value must be in the entry of the call that wrote it, and in no other caller's.</summary>
     private async Task CompareHistoryAsync(string key)
     {
         var page = await Client.GetHistoryAsync(Tester, key);
+        var ofCallers = page.Entries.Where(static entry => entry.Caller is not null).ToArray();
+        Compare(
+            $"The changes of {key} by calls that changed nothing",
+            [],
+            from entry in ofCallers
+            where model.IdleCalls.Contains(entry.Time)
+            from change in entry.Changes!
+            select $"{change.Name}={change.Value}@{entry.Time:s}"
+        );
         Compare(
             $"The history of {key}",
             model.History.Where(call => call.Key == key).Select(static call => $"{call.Value}@{call.Time:s}"),
-            from entry in page.Entries
-            where entry.Caller is not null
+            from entry in ofCallers
             from change in entry.Changes!
             from value in UniqueValue().Matches($"{change.Value}")
             select $"{value}@{entry.Time:s}"
@@ -105,7 +170,7 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
     private static void Compare(string what, IEnumerable<string> expected, IEnumerable<string> actual)
     {
         if (!expected.SequenceEqual(actual))
-            Assert.Fail($"{what}: expected {string.Join(' ', expected)}, but got {string.Join(' ', actual)}");
+            Assert.Fail($"{what}: expected ({string.Join(' ', expected)}), but got ({string.Join(' ', actual)})");
     }
 
     [GeneratedRegex(@"\d{7,}")]

@@ -24,6 +24,12 @@ internal sealed class UpgradeModel(AppVersion version)
 
     public List<RecordedCall> History { get; private init; } = [];
 
+    /// <summary>The times of the visits to existing grains. No history may attribute a change to such a call.</summary>
+    public HashSet<DateTimeOffset> IdleCalls { get; private init; } = [];
+
+    /// <summary>The grains for which a migration is broken. They have the values that its correction will give.</summary>
+    public HashSet<string> Blocked { get; } = [];
+
     public GrainValues Read(string key) => Grains.GetValueOrDefault(key) ?? CreateGrain();
 
     public void Write(string key, Member member, long value)
@@ -50,10 +56,12 @@ internal sealed class UpgradeModel(AppVersion version)
             History.Add(new(key, time, value, days));
     }
 
-    public void Visit(string key)
+    public void Visit(string key, DateTimeOffset time)
     {
-        if (version.HasFieldsOrActivation)
-            Grains[key] = Read(key);
+        if (Grains.ContainsKey(key))
+            IdleCalls.Add(time);
+        else if (version.HasFieldsOrActivation)
+            Grains[key] = CreateGrain();
     }
 
     /// <returns>How many entries have expired.</returns>
@@ -68,9 +76,14 @@ internal sealed class UpgradeModel(AppVersion version)
     /// <summary>Makes the model of the next version, and leaves this one as it is.</summary>
     public UpgradeModel UpgradeTo(AppVersion next)
     {
-        var upgraded = new UpgradeModel(next) { History = [.. History] };
+        var upgraded = new UpgradeModel(next) { History = [.. History], IdleCalls = [.. IdleCalls] };
         foreach (var (key, grain) in Grains)
+        {
             upgraded.Grains[key] = Convert(grain, next);
+            if (next.Migrations.Exists(migration => Fails(migration, key, grain)))
+                upgraded.Blocked.Add(key);
+        }
+
         return upgraded;
     }
 
@@ -85,11 +98,17 @@ internal sealed class UpgradeModel(AppVersion version)
     private GrainValues Convert(GrainValues old, AppVersion next)
     {
         GrainValues grain = new(old);
-        foreach (var added in next.Members.Where(member => !old.ContainsKey(member.Id)))
-            grain[added.Id] = DefaultsOf(
-                added,
-                version.MembersOf(added.Store) is [var other, ..] ? old[other.Id].Length : 0
-            );
+        foreach (var migration in next.Migrations.Skip(version.Migrations.Count))
+        {
+            foreach (var (from, to) in migration.Moves)
+                grain[to] = Array.ConvertAll(grain[from.Id], value => (2 * value) + migration.Number);
+        }
+
+        foreach (var added in next.Members.Where(member => !grain.ContainsKey(member.Id)))
+        {
+            var sibling = version.MembersOf(added.Store).Concat(next.MembersOf(added.Store)).First();
+            grain[added.Id] = DefaultsOf(added, entries: grain.GetValueOrDefault(sibling.Id)?.Length ?? 0);
+        }
 
         // A member that is gone without being retired keeps what calls have written, so that the loss shows.
         foreach (var gone in version.Members.Where(member => next.Find(member.Id) is null))
@@ -103,6 +122,9 @@ internal sealed class UpgradeModel(AppVersion version)
 
         return grain;
     }
+
+    private static bool Fails(Migration migration, string key, GrainValues old) =>
+        migration.IsBroken && (migration.IsPaged ? old[migration.Moves[0].From.Id].Length >= 2 : key == "a");
 
     private static long[] DefaultsOf(Member member, int entries) =>
         [.. Enumerable.Repeat(member.Default, member.Store.IsCollection ? entries : 1)];

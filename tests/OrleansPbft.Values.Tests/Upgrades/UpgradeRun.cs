@@ -12,6 +12,12 @@ internal enum Occurrence
     UpgradeRefused,
     OldCallerServed,
     OldCallerRefused,
+    CallRefusedBetweenPages,
+    CallRefusedAfterFailedMigration,
+    FailedMigrationReported,
+    FailedMigrationCorrected,
+    FailedPageCorrected,
+    MigrationsOfTwoVersionsDue,
     IndexNotReady,
     EntryExpired,
     EntryOutlivedItsFirstRetention,
@@ -122,7 +128,7 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
     }
 
     private Task VisitAsync(string key) =>
-        CallAsync(key, "Visit()", static grain => grain.Visit(), () => Model.Visit(key));
+        CallAsync(key, "Visit()", static grain => grain.Visit(), () => Model.Visit(key, Current.Tester.Time));
 
     private Task DeleteAsync(string key) =>
         CallAsync(key, "Delete()", static grain => grain.Delete(), () => Model.Grains.Remove(key));
@@ -165,7 +171,12 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
     {
         Log.Add($"  {key}.{text}");
         Current.Tester.Time += TimeSpan.FromSeconds(1);
-        await call(Current.Client.GetGrain(Current.Tester, key));
+        if (!await Current.TryCallAsync(key, call))
+        {
+            Log.Add("    refused, because a migration is pending");
+            return;
+        }
+
         inModel();
         _deploymentsAtLastCall[key] = _deployments.Count;
         await Current.CompareValuesAsync(key);
@@ -182,6 +193,12 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
     {
         var (old, grains) = (Model.Version, Model.Grains);
         Note(Occurrence.UpgradeBeforeScheduledWork, _deployments.Count > 1 && !Current.IsSettled);
+        Note(Occurrence.FailedMigrationCorrected, Current.IsSettled && Model.Blocked.Contains("a"));
+        Note(Occurrence.FailedPageCorrected, Current.IsSettled && Model.Blocked.Any(static key => key != "a"));
+        Note(
+            Occurrence.MigrationsOfTwoVersionsDue,
+            Model.Blocked.Count > 0 && next.Migrations.Count > old.Migrations.Count
+        );
         Note(
             Occurrence.GrainQuietThroughTwoUpgrades,
             grains.Keys.Any(key => _deploymentsAtLastCall[key] < _deployments.Count)

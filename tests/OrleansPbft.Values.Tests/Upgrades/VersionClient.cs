@@ -37,6 +37,8 @@ internal abstract class VersionClient
 
     public abstract Task<GrainHistoryPage> GetHistoryAsync(IPbftClient cluster, string key);
 
+    public abstract Task<MigrationStatus> GetMigrationStatusAsync(IPbftClient cluster);
+
     /// <summary>Reads the grain's card, changes one member, and sends the card back.</summary>
     public abstract Task EditCardAsync(IPbftClient cluster, string key, int member, long value);
 
@@ -51,6 +53,9 @@ internal abstract class VersionClient
 
         public override Task<GrainHistoryPage> GetHistoryAsync(IPbftClient cluster, string key) =>
             cluster.GetHistoryAsync<TGrain>(key, new() { OldestFirst = true, Limit = HistoryQuery.MaxLimit });
+
+        public override Task<MigrationStatus> GetMigrationStatusAsync(IPbftClient cluster) =>
+            cluster.GetMigrationStatusAsync<TGrain>();
 
         public override async Task EditCardAsync(IPbftClient cluster, string key, int member, long value)
         {

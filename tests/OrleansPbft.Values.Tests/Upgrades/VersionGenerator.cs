@@ -13,6 +13,9 @@ internal enum Change
     ChangeRetention,
     RetireMember,
     RetireStore,
+    MigrateInPlace,
+    MigrateMember,
+    MigrateStore,
 
     // The upgrade may refuse the changes from here on.
     ChangeAddedDefault,
@@ -31,6 +34,7 @@ internal sealed class VersionGenerator(int seed)
         Change.ChangeDefault,
         Change.ChangeActivation,
         Change.ChangeRetention,
+        Change.MigrateStore,
     ];
 
     private readonly Random _random = new(seed);
@@ -42,6 +46,13 @@ internal sealed class VersionGenerator(int seed)
     private IEnumerable<Member> Kept => _next.Members.Where(member => _deployed.Find(member.Id) is not null);
 
     private IEnumerable<Member> Assignable => _next.Members.Where(static member => member.IsAssignable);
+
+    /// <summary>A member stays as long as a migration assigns it.</summary>
+    private IEnumerable<Member> Removable =>
+        Kept.ExceptBy(
+            _next.Migrations.SelectMany(static migration => migration.Moves, static (_, move) => move.To),
+            static member => member.Id
+        );
 
     public IEnumerable<AppVersion> Generate()
     {
@@ -58,11 +69,31 @@ internal sealed class VersionGenerator(int seed)
 
             for (var changes = _random.Next(1, 5); _next.Changes.Count < changes; )
                 TryApply(_random.OneOf(Safe));
+            if (MayEmptyAGrain())
+                TryApply(Change.AddField);
             yield return _deployed = _next;
         }
-
-        void Begin() => _next = _deployed with { Number = _next.Number + 1, Changes = [] };
     }
+
+    /// <summary>Begins the next version, which corrects the broken migrations.</summary>
+    private void Begin() =>
+        _next = _deployed with
+        {
+            Number = _next.Number + 1,
+            Changes = [],
+            Migrations = _deployed.Migrations.ConvertAll(static migration => migration with { IsBroken = false }),
+        };
+
+    /// <summary>
+    /// A grain without fields stops existing when all that it has written is discarded. The model does not know when.
+    /// </summary>
+    private bool MayEmptyAGrain() =>
+        !_next.Stores.Contains(Store.Fields)
+        && _next
+            .Retired.Except(
+                _next.Migrations.SelectMany(static migration => migration.Moves, static (_, move) => move.From)
+            )
+            .Any(member => !_next.Stores.Contains(member.Store));
 
     private void CreateFirst()
     {
@@ -106,6 +137,15 @@ internal sealed class VersionGenerator(int seed)
             Change.ChangeRetention => ChangeRetention(),
             Change.RetireMember => PickRemovableMember() is { } member ? Retire(member) : null,
             Change.RetireStore => PickRemovableStore() is { } store ? Retire([.. _next.MembersOf(store)]) : null,
+            Change.MigrateInPlace => _random.Pick(Kept.Intersect(Assignable)) is { } member
+                ? Migrate([member], target: null)
+                : null,
+            Change.MigrateMember => PickRemovableMember() is { IsAssignable: true } member
+                ? Migrate([member], _random.Pick(Assignable)!.Store)
+                : null,
+            Change.MigrateStore => PickRemovableStore() is { } store
+                ? Migrate([.. _next.MembersOf(store)], NewStore(store.IsCollection ? StoreKind.List : StoreKind.State))
+                : null,
             Change.DropMember => PickRemovableMember() is { } member ? Remove(member) : null,
             _ => throw new ArgumentOutOfRangeException(nameof(change)),
         };
@@ -172,11 +212,41 @@ internal sealed class VersionGenerator(int seed)
         return $"Days = {_next.HistoryDays}";
     }
 
+    /// <param name="target">Gets a new member for each source, which is retired. Null to convert in place.</param>
+    private string Migrate(Member[] sources, Store? target)
+    {
+        var readsStore = target is not null && !_next.Stores.Contains(target);
+        var migration = new Migration(
+            _next.Migrations.Count + 1,
+            [.. sources.Select(source => (source, target is null ? source.Id : Add(target).Id))],
+            IsBroken: _random.OneIn(3)
+        )
+        {
+            ReadsStore = readsStore,
+        };
+        var targets = migration.Moves.ToDictionary(static move => move.From.Id, static move => move.To);
+        _next = _next with
+        {
+            Migrations = _next.Migrations.Add(migration),
+            Indexes = _next.Indexes.ConvertAll(index =>
+                index with
+                {
+                    Member = targets.GetValueOrDefault(index.Member, index.Member),
+                }
+            ),
+        };
+        if (target is not null)
+            Retire(sources);
+        return $"{migration}{(target is null ? "" : $" of {target}")}";
+    }
+
     private Member? PickRemovableMember() =>
-        _random.Pick(Kept.Where(member => member.Store == Store.Fields || _next.MembersOf(member.Store).Count > 1));
+        _random.Pick(
+            Removable.Where(member => member.Store == Store.Fields || _next.MembersOf(member.Store).Count > 1)
+        );
 
     private Store? PickRemovableStore() =>
-        _random.Pick(_next.Stores.Where(store => store.IsInjected && _next.MembersOf(store).All(Kept.Contains)));
+        _random.Pick(_next.Stores.Where(store => store.IsInjected && _next.MembersOf(store).All(Removable.Contains)));
 
     private string Retire(params Member[] members)
     {

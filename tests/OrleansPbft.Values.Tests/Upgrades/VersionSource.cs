@@ -45,6 +45,7 @@ internal sealed class VersionSource(AppVersion version)
             namespace {{version.Namespace}}
             {
                 {{Each(version.Stores.Except([Store.Fields]), store => ClassOf(store, version.MembersOf(store)))}}
+                {{Each(version.Migrations.Where(static migration => migration.ReadsStore), OldClassOf)}}
 
                 public sealed class Card
                 {
@@ -66,6 +67,7 @@ internal sealed class VersionSource(AppVersion version)
                     {{Each(version.MembersOf(Store.Fields), Declare)}}
                     {{Each(version.Indexes, Declare)}}
                     {{OnActivate}}
+                    {{Each(version.Migrations, Declare)}}
 
                     public async Task<Dictionary<int, long[]>> Read() => new()
                     {
@@ -129,6 +131,52 @@ internal sealed class VersionSource(AppVersion version)
 
     private string Declare(GrainIndex index) =>
         $"[Indexed] public long {index.Name} => {index.Factor} * {Access(index.Member)};";
+
+    private string Declare(Migration migration)
+    {
+        var (source, target) = (migration.Source, version.Find(migration.Moves[0].To)!.Store);
+        var state = source == Store.Fields ? "" : $", State = \"{source.Name}\"";
+        var parameter = migration.Moves[0] switch
+        {
+            var (from, to) when from.Id == to => "",
+            var (from, _) when !migration.ReadsStore => $"[FromField({KeyOf(from)}{state})] long old",
+            _ => $"[FromState(\"{source.Name}\")] "
+                + source.Kind switch
+                {
+                    StoreKind.List => $"List<{source.Name}Data> page",
+                    StoreKind.Dictionary => $"List<KeyValuePair<int, {source.Name}Data>> page",
+                    _ => $"{source.Name}Data old",
+                },
+        };
+        var body = migration.IsPaged
+            ? $"foreach (var old in page) {Append(target, Each(migration.Moves, move => $"{version.Find(move.To)!.Name} = {Convert(move)},"))}"
+            : Each(migration.Moves, move => $"{Access(move.To)} = {Convert(move)};");
+        var fails =
+            !migration.IsBroken ? "false"
+            : migration.IsPaged ? $"{target.Name}.Count == 2"
+            : "Key == \"a\"";
+        return $$"""
+
+                    [Migration({{migration.Number}}{{(migration.IsPaged ? ", PageSize = 1" : "")}})]
+                    private void Migrate{{migration.Number}}({{parameter}})
+                    {
+                        {{body}}
+                        if ({{fails}}) throw new InvalidOperationException("The migration is broken.");
+                    }
+            """;
+
+        string Convert((Member From, int To) move) =>
+            $"{migration.Number} + 2 * "
+            + (
+                move.From.Id == move.To ? Access(move.To)
+                : !migration.ReadsStore ? "old"
+                : source.Kind == StoreKind.Dictionary ? $"old.Value.{move.From.Name}"
+                : $"old.{move.From.Name}"
+            );
+    }
+
+    private string OldClassOf(Migration migration) =>
+        ClassOf(migration.Source, migration.Moves.ConvertAll(static move => move.From));
 
     private string ClassOf(Store store, IReadOnlyList<Member> members)
     {

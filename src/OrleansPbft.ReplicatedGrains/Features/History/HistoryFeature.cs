@@ -90,7 +90,8 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override void Reconcile(RunningCall call) => ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
+    public override void Reconcile(RunningCall call) =>
+        ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);
 
     /// <summary>Forgets the type's retention, so that a later type of its name has its own.</summary>
     public override bool TryDeleteOneOf(RunningCall call, string type)

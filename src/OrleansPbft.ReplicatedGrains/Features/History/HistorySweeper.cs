@@ -35,7 +35,9 @@ internal sealed class HistorySweeper(ServiceState state, GrainClasses classes) :
         HistoryStore
             .ReadClasses(state)
             .Min(stored =>
-                classes.Find(stored.Grain) is { } grain && grain.Name == stored.Grain && new Retention(grain, stored).DaysWith(Removals) != stored.Days
+                classes.Find(stored.Grain) is { } grain
+                && grain.Name == stored.Grain
+                && new Retention(grain, stored).DaysWith(Removals) != stored.Days
                     ? _notBefore.Microseconds
                     : FindFirst(stored)?.Due
             );

@@ -8,7 +8,8 @@ internal readonly struct Retention(GrainClass grain, ClassPeriod stored)
     public bool IsShorter =>
         grain.History?.Days is int days and > 0 && stored.Days is { } earlier && (earlier == 0 || days < earlier);
 
-    private string Name => Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
+    private string Name =>
+        Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
 
     /// <summary>The days that the state must have.</summary>
     public int? DaysWith(RemovalConsent consent) =>

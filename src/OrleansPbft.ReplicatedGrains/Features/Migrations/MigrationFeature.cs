@@ -32,7 +32,9 @@ internal sealed class MigrationFeature : CallFeature
 
     public override void FindLosses(StoredStateCheck check)
     {
-        foreach (var grain in check.Classes.All.Where(grain => grain.Version > 0 && !check.Losses.ContainsKey(grain.Name)))
+        foreach (
+            var grain in check.Classes.All.Where(grain => grain.Version > 0 && !check.Losses.ContainsKey(grain.Name))
+        )
         {
             var versions = check
                 .State.RangeBytes($"{grain.Name}/")

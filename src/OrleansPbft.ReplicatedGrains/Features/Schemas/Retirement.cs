@@ -31,10 +31,9 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
                 )
                 .Select(static pair => pair.Old)
                 .ToList();
-            var (kind, path) =
-                grain.Type.Equals(type.Source)
-                    ? ("field", grain.Name)
-                    : (isStored ? "member" : "message", $"{grain.Name}.{type.Name}");
+            var (kind, path) = grain.Type.Equals(type.Source)
+                ? ("field", grain.Name)
+                : (isStored ? "member" : "message", $"{grain.Name}.{type.Name}");
             foreach (var key in type.All(SchemaKind.Retired).Select(static line => line.Key))
             {
                 if (earlier is [] ? isStored : earlier.Exists(old => old.Find(SchemaKind.Retired, key) is null))
@@ -56,8 +55,11 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
         var count = found.Sum(static one => one.Count);
         var example = Array.Find(found, static one => one.Count > 0).First;
         var former = Array.Find(keys, static one => one.Former is not null && one.Former != one.Key)?.Former;
-        var effect = $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.";
-        var reader = Array.Find(grain.Migrations, migration => keys.Any(one => migration.Reads(one.Owner as Type, one.Key)));
+        var effect =
+            $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.";
+        var reader = Array.Find(grain.Migrations, migration =>
+            keys.Any(one => migration.Reads(one.Owner as Type, one.Key))
+        );
         if (Removal.BlocksCalls(name))
             effect += reader is null ? " No migration reads it." : $" The {reader} reads it first.";
         return new(name, former is null ? effect : $"({former}) {effect}", hasSchema || count > 0);

@@ -154,8 +154,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         foreach (var grain in Recorded)
         {
             if (
-                Compare(new(grain), RowOf(grain), evaluatesDefaults: false)
-                    is not { IsNeeded: true } update
+                Compare(new(grain), RowOf(grain), evaluatesDefaults: false) is not { IsNeeded: true } update
                 || update.FindObstacle(call.Runner.Settings.Removals) is not null
             )
                 continue;

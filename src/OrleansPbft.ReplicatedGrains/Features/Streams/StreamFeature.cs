@@ -6,7 +6,10 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class StreamFeature : CallFeature
 {
     public override RowKind[] Rows =>
-        [new(Subscriptions.ByGrain, OnImport.Convert) { IsByType = true }, new(Subscriptions.ByStream, OnImport.Rebuild)];
+        [
+            new(Subscriptions.ByGrain, OnImport.Convert) { IsByType = true },
+            new(Subscriptions.ByStream, OnImport.Rebuild),
+        ];
 
     public override void OnDeleting(GrainActivation grain) =>
         new Subscriptions(grain.Transaction.State).RemoveAll(grain.Path);
