@@ -47,12 +47,11 @@ internal sealed class VersionGenerator(int seed)
 
     private IEnumerable<Member> Assignable => _next.Members.Where(static member => member.IsAssignable);
 
+    private IEnumerable<(Member From, int To)> Moves =>
+        _next.Migrations.SelectMany(static migration => migration.Moves);
+
     /// <summary>A member stays as long as a migration assigns it.</summary>
-    private IEnumerable<Member> Removable =>
-        Kept.ExceptBy(
-            _next.Migrations.SelectMany(static migration => migration.Moves, static (_, move) => move.To),
-            static member => member.Id
-        );
+    private IEnumerable<Member> Removable => Kept.Where(member => Moves.All(move => move.To != member.Id));
 
     public IEnumerable<AppVersion> Generate()
     {
@@ -89,11 +88,9 @@ internal sealed class VersionGenerator(int seed)
     /// </summary>
     private bool MayEmptyAGrain() =>
         !_next.Stores.Contains(Store.Fields)
-        && _next
-            .Retired.Except(
-                _next.Migrations.SelectMany(static migration => migration.Moves, static (_, move) => move.From)
-            )
-            .Any(member => !_next.Stores.Contains(member.Store));
+        && _next.Retired.Exists(member =>
+            !_next.Stores.Contains(member.Store) && Moves.All(move => move.From != member)
+        );
 
     private void CreateFirst()
     {
@@ -245,8 +242,13 @@ internal sealed class VersionGenerator(int seed)
             Removable.Where(member => member.Store == Store.Fields || _next.MembersOf(member.Store).Count > 1)
         );
 
+    /// <summary>A state stays as long as a migration reads one of its retired members.</summary>
     private Store? PickRemovableStore() =>
-        _random.Pick(_next.Stores.Where(store => store.IsInjected && _next.MembersOf(store).All(Removable.Contains)));
+        _random.Pick(
+            _next
+                .Stores.Except(Moves.Select(static move => move.From.Store))
+                .Where(store => store.IsInjected && _next.MembersOf(store).All(Removable.Contains))
+        );
 
     private string Retire(params Member[] members)
     {
