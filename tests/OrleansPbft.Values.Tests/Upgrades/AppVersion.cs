@@ -99,6 +99,11 @@ internal sealed record AppVersion(int Seed, int Number)
 
     public IEnumerable<Store> Stores => Members.Select(static member => member.Store).Distinct();
 
+    public IEnumerable<Member> Assignable => Members.Where(static member => member.IsAssignable);
+
+    /// <summary>The members that <see cref="IGeneratedGrain.Write"/> takes.</summary>
+    public IEnumerable<Member> Writable => Members.Where(static member => member.Store.Kind != StoreKind.JournalState);
+
     /// <summary>True if even a call that writes nothing makes a grain exist.</summary>
     public bool HasFieldsOrActivation => Activation is not null || Stores.Contains(Store.Fields);
 

@@ -62,8 +62,10 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
         await WaitAsync(days: 0);
     }
 
+    /// <summary>Tries an upgrade that may be refused on a copy of the state.</summary>
     private async Task RehearseAsync(AppVersion version)
     {
+        await Current.CompareValuesAsync("nobody"); // a version that has never answered may still change its defaults
         try
         {
             await Current.UpgradeTo(version).SettleAsync();
@@ -113,10 +115,7 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
 
     private async Task WriteAsync(string key, Func<Member, long> valueOf)
     {
-        if (
-            _random.Pick(Model.Version.Members.Where(static m => m.Store.Kind != StoreKind.JournalState))
-            is not { } member
-        )
+        if (_random.Pick(Model.Version.Writable) is not { } member)
             return;
         var value = valueOf(member);
         await CallAsync(
@@ -159,11 +158,7 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
         }
 
         static HashSet<int> CardOf(Deployment deployment) =>
-            [
-                .. deployment
-                    .Version.Members.Where(static member => member.IsAssignable)
-                    .Select(static member => member.Id),
-            ];
+            [.. deployment.Version.Assignable.Select(static member => member.Id)];
     }
 
     /// <summary>Makes a call at a time of its own, tells the model, and compares the grain's values.</summary>

@@ -45,8 +45,6 @@ internal sealed class VersionGenerator(int seed)
     /// <summary>The members that the deployed version has, and that the next one still has.</summary>
     private IEnumerable<Member> Kept => _next.Members.Where(member => _deployed.Find(member.Id) is not null);
 
-    private IEnumerable<Member> Assignable => _next.Members.Where(static member => member.IsAssignable);
-
     private IEnumerable<(Member From, int To)> Moves =>
         _next.Migrations.SelectMany(static migration => migration.Moves);
 
@@ -134,11 +132,11 @@ internal sealed class VersionGenerator(int seed)
             Change.ChangeRetention => ChangeRetention(),
             Change.RetireMember => PickRemovableMember() is { } member ? Retire(member) : null,
             Change.RetireStore => PickRemovableStore() is { } store ? Retire([.. _next.MembersOf(store)]) : null,
-            Change.MigrateInPlace => _random.Pick(Kept.Intersect(Assignable)) is { } member
+            Change.MigrateInPlace => _random.Pick(Kept.Intersect(_next.Assignable)) is { } member
                 ? Migrate([member], target: null)
                 : null,
             Change.MigrateMember => PickRemovableMember() is { IsAssignable: true } member
-                ? Migrate([member], _random.Pick(Assignable)!.Store)
+                ? Migrate([member], _random.Pick(_next.Assignable)!.Store)
                 : null,
             Change.MigrateStore => PickRemovableStore() is { } store
                 ? Migrate([.. _next.MembersOf(store)], NewStore(store.IsCollection ? StoreKind.List : StoreKind.State))
@@ -181,7 +179,7 @@ internal sealed class VersionGenerator(int seed)
 
     private string? ChangeActivation()
     {
-        if (_random.Pick(Assignable) is not { } member)
+        if (_random.Pick(_next.Assignable) is not { } member)
             return null;
         var removes = _next.Activation is not null && _random.OneIn(2);
         _next = _next with { Activation = removes ? null : new(member.Id, _random.Next(500, 600)) };

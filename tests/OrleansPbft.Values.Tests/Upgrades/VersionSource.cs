@@ -14,8 +14,6 @@ internal sealed class VersionSource(AppVersion version)
 
         """;
 
-    private IEnumerable<Member> Assignable => version.Members.Where(static member => member.IsAssignable);
-
     private IEnumerable<Store> RetiredStores =>
         version
             .Retired.Select(static member => member.Store)
@@ -50,7 +48,7 @@ internal sealed class VersionSource(AppVersion version)
                 public sealed class Card
                 {
                     public string Key { get; set; }
-                    {{Each(Assignable, static member => $"public long M{member.Id} {{ get; set; }}")}}
+                    {{Each(version.Assignable, static member => $"public long M{member.Id} {{ get; set; }}")}}
                 }
 
                 public interface IAccount : IReplicatedGrain, IGeneratedGrain
@@ -76,21 +74,18 @@ internal sealed class VersionSource(AppVersion version)
 
                     public Task Write(int member, long value)
                     {
-                        {{Each(
-                version.Members.Where(static member => member.Store.Kind != StoreKind.JournalState),
-                Write
-            )}}
+                        {{Each(version.Writable, Write)}}
                         return Task.CompletedTask;
                     }
 
                     public Task<Card> GetCard() => Task.FromResult(new Card
                     {
-                        {{Each(Assignable, member => $"M{member.Id} = {Access(member.Id)},")}}
+                        {{Each(version.Assignable, member => $"M{member.Id} = {Access(member.Id)},")}}
                     });
 
                     public Task PutCard(Card card)
                     {
-                        {{Each(Assignable, member => $"{Access(member.Id)} = card.M{member.Id};")}}
+                        {{Each(version.Assignable, member => $"{Access(member.Id)} = card.M{member.Id};")}}
                         return Task.CompletedTask;
                     }
 
@@ -127,6 +122,21 @@ internal sealed class VersionSource(AppVersion version)
             _ => $"{store.Name}.Add({store.Name}.Count, new() {{ {members} }});",
         };
 
+    private static string ParameterOf(Migration migration)
+    {
+        var (from, to) = migration.Moves[0];
+        var name = from.Store.Name;
+        return from.Store.Kind switch
+        {
+            _ when from.Id == to => "",
+            StoreKind.Fields => $"[FromField({KeyOf(from)})] long old",
+            StoreKind.List => $"[FromState(\"{name}\")] List<{name}Data> page",
+            StoreKind.Dictionary => $"[FromState(\"{name}\")] List<KeyValuePair<int, {name}Data>> page",
+            _ when migration.ReadsStore => $"[FromState(\"{name}\")] {name}Data old",
+            _ => $"[FromField({KeyOf(from)}, State = \"{name}\")] long old",
+        };
+    }
+
     private bool Has(StoreKind kind) => version.Stores.Any(store => store.Kind == kind);
 
     private string Declare(GrainIndex index) =>
@@ -135,19 +145,6 @@ internal sealed class VersionSource(AppVersion version)
     private string Declare(Migration migration)
     {
         var (source, target) = (migration.Source, version.Find(migration.Moves[0].To)!.Store);
-        var state = source == Store.Fields ? "" : $", State = \"{source.Name}\"";
-        var parameter = migration.Moves[0] switch
-        {
-            var (from, to) when from.Id == to => "",
-            var (from, _) when !migration.ReadsStore => $"[FromField({KeyOf(from)}{state})] long old",
-            _ => $"[FromState(\"{source.Name}\")] "
-                + source.Kind switch
-                {
-                    StoreKind.List => $"List<{source.Name}Data> page",
-                    StoreKind.Dictionary => $"List<KeyValuePair<int, {source.Name}Data>> page",
-                    _ => $"{source.Name}Data old",
-                },
-        };
         var body = migration.IsPaged
             ? $"foreach (var old in page) {Append(target, Each(migration.Moves, move => $"{version.Find(move.To)!.Name} = {Convert(move)},"))}"
             : Each(migration.Moves, move => $"{Access(move.To)} = {Convert(move)};");
@@ -158,7 +155,7 @@ internal sealed class VersionSource(AppVersion version)
         return $$"""
 
                     [Migration({{migration.Number}}{{(migration.IsPaged ? ", PageSize = 1" : "")}})]
-                    private void Migrate{{migration.Number}}({{parameter}})
+                    private void Migrate{{migration.Number}}({{ParameterOf(migration)}})
                     {
                         {{body}}
                         if ({{fails}}) throw new InvalidOperationException("The migration is broken.");
