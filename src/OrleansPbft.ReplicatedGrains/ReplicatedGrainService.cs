@@ -65,13 +65,9 @@ internal sealed class ReplicatedGrainService(
     /// <summary>The removals that the members have approved. Set this before <see cref="Restore"/>.</summary>
     public RemovalConsent Removals
     {
-        get;
-        set
-        {
-            field = value;
-            Array.ForEach(_applier.Features, feature => feature.Removals = value);
-        }
-    } = RemovalConsent.None;
+        get => Feature<UpgradePoll>().Removals;
+        set => Feature<UpgradePoll>().Removals = value;
+    }
 
     /// <inheritdoc cref="GrainOutcomeApplier.Members"/>
     public MemberKeys Members
@@ -90,6 +86,8 @@ internal sealed class ReplicatedGrainService(
     public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;
+
+    public long UnmigratedGrains => Feature<MigrationBacklog>().Failed;
 
     public CallIdUsage CallIds => Feature<CallIdSweeper>().Usage;
 
