@@ -66,7 +66,9 @@ internal sealed class StoredRoutes(Pair<GeneratedProgram> programs, DirectoryInf
             .BuildServiceProvider();
         var service = new ReplicatedGrainService(services.GetRequiredService<GrainClasses>());
         var empty = new ReplicatedState(new() { Cluster = new(4) }, default, service);
-        var imported = new StateImport(empty, services, static _ => { }).Run(path).State;
+        var imported = new StateImport(empty, services, static _ => { }) { AllowsRemovals = true }
+            .Run(path)
+            .State;
         return TestReplica.Export(new StateTable(new StateBuffer(imported).Tables[1]));
     }
 }
