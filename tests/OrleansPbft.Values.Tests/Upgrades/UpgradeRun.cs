@@ -47,6 +47,14 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
         await TakeStepsAsync();
         foreach (var version in versions[1..])
         {
+            // The schema has the default of an added member only once some call has run. Until then that default may
+            // change, and a migration that reads the member is refused.
+            if (
+                version.Changes.Exists(static change =>
+                    change.Kind is Change.ChangeAddedDefault or Change.MigrateMember
+                )
+            )
+                await Current.CompareValuesAsync("nobody");
             Log.Add($"{version}");
             if (version.MayBeRefused)
             {
@@ -65,7 +73,6 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
     /// <summary>Tries an upgrade that may be refused on a copy of the state.</summary>
     private async Task RehearseAsync(AppVersion version)
     {
-        await Current.CompareValuesAsync("nobody"); // a version that has never answered may still change its defaults
         try
         {
             await Current.UpgradeTo(version).SettleAsync();
