@@ -263,8 +263,10 @@ internal sealed class GrainDiff(GrainActivation grain)
         (string Name, ReadOnlyMemory<byte> Bytes)[] after
     )
     {
+        // The fields and states keep their own retired members until the last page of the last migration.
+        var keepsRetired = place.Level == 0 && grain.Migration is not null;
         // Removals come first, because a new member may have the name of a retired id.
-        foreach (var key in members.Retired.Where(key => !Find(before, key).IsEmpty))
+        foreach (var key in members.Retired.Where(key => !keepsRetired && !Find(before, key).IsEmpty))
         {
             var name = new SchemaStore(State, grain.Transaction.Classes).FindRetired(grain.Class, owner, key)?.Json
                 ?? key;
