@@ -226,7 +226,7 @@ public sealed class ProjectedState
 }
 
 [AllowRead(GrainData.Changes, Roles = "reader")]
-public sealed class ProjectedGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+public class ProjectedGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
     : ReplicatedGrain<ProjectedState>,
         IProjectedGrain
 {

@@ -222,15 +222,15 @@ public sealed class MigrationTests
         return tester;
     }
 
-    private static IClubMember Member(ReplicatedGrainTester tester, int key) => tester.GetGrain<IClubMember>($"{key}");
+    internal static IClubMember Member(ReplicatedGrainTester tester, int key) => tester.GetGrain<IClubMember>($"{key}");
 
-    private static Task<MigrationStatus> StatusAsync(ReplicatedGrainTester tester) =>
+    internal static Task<MigrationStatus> StatusAsync(ReplicatedGrainTester tester) =>
         tester.GetMigrationStatusAsync<IClubMember>(cancellationToken: Cancelled);
 
     private static Task<IndexPage> FindAsync(ReplicatedGrainTester tester, string surname) =>
         tester.FindKeysAsync<IClubMember>("Surname", ValueRange.Of(surname), after: null, limit: 1000, Cancelled);
 
-    private static async Task<ReplicatedGrainTester> StoreAsync(params string[] names)
+    internal static async Task<ReplicatedGrainTester> StoreAsync(params string[] names)
     {
         var tester = new ReplicatedGrainTester(typeof(First), typeof(Till));
         foreach (var (key, name) in names.Index())
