@@ -32,6 +32,9 @@ internal sealed class Consortium : IAsyncDisposable
 
     public Bank Bank { get; }
 
+    /// <summary>False if no silo polls, so that scheduled work runs only when a test polls.</summary>
+    public bool RunsScheduledWork { get; init; } = true;
+
     public IReadOnlyList<string> Members => _members;
 
     public IEnumerable<string> BankCalls =>
@@ -98,7 +101,9 @@ internal sealed class Consortium : IAsyncDisposable
         _log($"All members work in epoch {_epoch}.");
 
         async Task StartSiloAsync(string member) =>
-            _silos[member] = await Task.Run(() => ShopSilo.StartAsync(_folders[member], _version, Bank, _log));
+            _silos[member] = await Task.Run(() =>
+                ShopSilo.StartAsync(_folders[member], _version, Bank, _log, RunsScheduledWork)
+            );
     }
 
     public async Task UpgradeAsync()

@@ -32,13 +32,12 @@ internal static class Program
             return 1;
         }
 
-        foreach (var silo in await Task.WhenAll(folders.Select(StartAsync)))
-            await silo.PauseScheduledWorkAsync();
+        await Task.WhenAll(folders.Select(StartAsync));
         Console.WriteLine(ServingLine);
         await Console.In.ReadToEndAsync(); // ends if the test's process dies
         return 1;
 
         Task<ShopSilo> StartAsync(string? folder) =>
-            ShopSilo.StartAsync(folder, int.Parse(version), bank, Console.Error.WriteLine);
+            ShopSilo.StartAsync(folder, int.Parse(version), bank, Console.Error.WriteLine, runsScheduledWork: false);
     }
 }

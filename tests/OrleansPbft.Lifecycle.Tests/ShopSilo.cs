@@ -50,7 +50,14 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
         host.Services.GetServices<IHostedService>().OfType<GrainsBackgroundService>().Single();
 
     /// <param name="folder">The folder of a federation's member; null for a local cluster.</param>
-    public static async Task<ShopSilo> StartAsync(string? folder, int version, Bank bank, Action<string> log)
+    /// <param name="runsScheduledWork">False for a silo that is as if paused from its start, and cannot be resumed.</param>
+    public static async Task<ShopSilo> StartAsync(
+        string? folder,
+        int version,
+        Bank bank,
+        Action<string> log,
+        bool runsScheduledWork
+    )
     {
         var started = await TestHost.StartSiloAsync(silo =>
         {
@@ -61,6 +68,12 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
             else
                 silo.AddPbftFederationMember(folder);
             UseOnly(Versions[version - 1], silo.Services, bank.PayAsync);
+            if (!runsScheduledWork)
+                silo.Services.Remove(
+                    silo.Services.Single(static service =>
+                        service.ImplementationType == typeof(GrainsBackgroundService)
+                    )
+                );
         });
         return new(started);
     }
