@@ -234,6 +234,19 @@ internal sealed class GrainClass
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
     public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
 
+    /// <summary>Puts back what writing the fields and states has dropped, because a later migration or page may read it.</summary>
+    public void RestoreRetiredMembers(GrainRecord record, GrainRecord before)
+    {
+        var states = Facets
+            .Where(static facet => !facet.IsCollection)
+            .Select(static facet => (facet.Name, facet.Codec));
+        foreach (var (name, codec) in states.Append((GrainRecord.Fields, Fields)))
+        {
+            if (MemberSet.Of(codec)?.Retired is [_, ..] retired && record.MemberOfState(name) is { } member)
+                record.CopyInto(member, before.FindState(name), retired);
+        }
+    }
+
     /// <summary>Finds the migration that a grain needs next; null if it needs none, or does not exist.</summary>
     public GrainMigration? FindMigration(GrainRecord record)
     {

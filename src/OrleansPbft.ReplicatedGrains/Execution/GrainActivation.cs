@@ -74,6 +74,9 @@ internal sealed class GrainActivation
 
     public bool HasErasedHistory { get; set; }
 
+    /// <summary>True once the call has cleared a state or a collection. Otherwise a grain outlasts even the purge of all its data.</summary>
+    public bool HasCleared { get; set; }
+
     public bool HasPublished { get; set; }
 
     /// <summary>True if the replicated state had any data for the grain when the grain was loaded.</summary>
@@ -83,7 +86,7 @@ internal sealed class GrainActivation
     public bool WouldExist =>
         !_isDeleted
         && (
-            (HasFields && !_isDeactivated)
+            (!_isDeactivated && (HasFields || (Exists && !HasCleared)))
             || Record.HasStates
             || Migration is not null
             || _facets.SelectMany(static facet => facet.Loaded).Any()
@@ -309,7 +312,7 @@ internal sealed class GrainActivation
         else
             Record.Clear();
         if (isMigrating)
-            RestoreRetiredMembers();
+            Class.RestoreRetiredMembers(Record, _unmigrated!);
         if (_isDeleted)
         {
             foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
@@ -359,21 +362,6 @@ internal sealed class GrainActivation
                 continue;
             var state = new TrackedValue(this, facet.Codec, facet.Name).Load(Record.Find(member)!.Value);
             Record.Set(member, state.Write(new()));
-        }
-    }
-
-    /// <summary>Puts back what writing the fields and states has dropped, because a later migration or page may read it.</summary>
-    private void RestoreRetiredMembers()
-    {
-        var states = Class.Facets.Where(static facet => !facet.IsCollection);
-        foreach (
-            var (name, codec) in states
-                .Select(static facet => (facet.Name, facet.Codec))
-                .Append((GrainRecord.Fields, Class.Fields))
-        )
-        {
-            if (MemberSet.Of(codec)?.Retired is [_, ..] retired && Record.MemberOfState(name) is { } member)
-                Record.CopyInto(member, _unmigrated!.FindState(name), retired);
         }
     }
 

@@ -35,6 +35,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
             _version++;
             _prefix = value.Id == _header?.Id && value.Count > 0 ? _prefix : null;
             _header = value.Count == 0 ? default(CollectionHeader) : value;
+            activation.HasCleared |= value.Count == 0;
             if (value.Count == 0)
                 activation.Record.Remove(facet.Member);
             else

@@ -61,6 +61,7 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     public void Delete()
     {
         _loaded = null;
+        activation.HasCleared = true;
         activation.Record.RemoveState(facet.Name);
     }
 

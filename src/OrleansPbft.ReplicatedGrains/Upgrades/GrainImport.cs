@@ -212,7 +212,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
 
         var record = new GrainRecord(State.FindBytes(key));
+        var (grain, before) = (classes.Get(GrainPath.Parse(key)!.Value.Name), record.Copy());
         record.Set(record.MemberOfState(member) ?? member, value);
+        if (grain.FindMigration(record) is not null)
+            grain.RestoreRetiredMembers(record, before);
         record.Save(State, key);
     }
 

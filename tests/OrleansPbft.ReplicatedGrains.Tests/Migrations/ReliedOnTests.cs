@@ -44,6 +44,19 @@ public sealed class ReliedOnTests
     }
 
     [Fact]
+    public async Task A_grain_outlasts_the_purge_of_all_that_it_has_written()
+    {
+        var old = new ReplicatedGrainTester(typeof(TwoStates<Zero>));
+        await old.GetGrain<ICustomer>("a").Set(7);
+        var tester = Upgrade<SecondState>(old);
+
+        tester.RunReminders();
+
+        Assert.Equal("0", await DescribeAsync(tester, "a"));
+        Assert.Equal("1", await DescribeAsync(tester, "new"));
+    }
+
+    [Fact]
     public async Task A_stored_default_does_not_keep_a_cleared_grain()
     {
         var tester = new ReplicatedGrainTester(typeof(TwoStates<Zero>));
@@ -160,6 +173,18 @@ public sealed class ReliedOnTests
         public Task Clear() => first.ClearStateAsync();
 
         public Task<string> Describe() => Task.FromResult($"{first.State.Value} {first.RecordExists}");
+    }
+
+    [RetiredState("first")]
+    internal sealed class SecondState([PersistentState("second")] IPersistentState<One> second)
+        : ReplicatedGrain,
+            ICustomer
+    {
+        public Task Set(int value) => Task.CompletedTask;
+
+        public Task Clear() => second.ClearStateAsync();
+
+        public Task<string> Describe() => Task.FromResult($"{second.State.Value}");
     }
 
     internal sealed class WelcomingWallet([PersistentState("first")] IPersistentState<Zero> first) : Wallet(first)

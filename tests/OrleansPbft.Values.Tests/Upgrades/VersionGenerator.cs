@@ -66,8 +66,6 @@ internal sealed class VersionGenerator(int seed)
 
             for (var changes = _random.Next(1, 5); _next.Changes.Count < changes; )
                 TryApply(_random.OneOf(Safe));
-            if (MayEmptyAGrain())
-                TryApply(Change.AddField);
             yield return _deployed = _next;
         }
     }
@@ -80,15 +78,6 @@ internal sealed class VersionGenerator(int seed)
             Changes = [],
             Migrations = _deployed.Migrations.ConvertAll(static migration => migration with { IsBroken = false }),
         };
-
-    /// <summary>
-    /// A grain without fields stops existing when all that it has written is discarded. The model does not know when.
-    /// </summary>
-    private bool MayEmptyAGrain() =>
-        !_next.Stores.Contains(Store.Fields)
-        && _next.Retired.Exists(member =>
-            !_next.Stores.Contains(member.Store) && Moves.All(move => move.From != member)
-        );
 
     private void CreateFirst()
     {
