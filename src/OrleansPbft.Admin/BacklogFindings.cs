@@ -13,7 +13,22 @@ internal static class BacklogFindings
     /// <summary>Makes a finding for each kind of work that has waited at least this long, for unindexed and unmigrated grains, and for call ids.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status, double minSeconds = WarningSeconds)
     {
-        if (FindMedian(status, static health => health.OldestWork) is { } work && work.AgeSeconds >= minSeconds)
+        var held = FindMedian(status, static health => health.OldestHeld);
+        if (held?.AgeSeconds >= minSeconds)
+        {
+            yield return new(
+                "work-held",
+                null,
+                $"Scheduled work has been held for {Describe(held)}.",
+                "It runs in order when that cause is gone. A fill or a migration ends by itself unless it fails. Work that the build cannot read needs an upgrade (see 'pbft docs grain-calls held-work')."
+            );
+        }
+
+        if (
+            FindMedian(status, static health => health.OldestWork) is { } work
+            && work.AgeSeconds >= minSeconds
+            && work.AgeSeconds != held?.AgeSeconds
+        )
         {
             yield return new(
                 "work-late",

@@ -100,6 +100,7 @@ internal sealed class ReplicaMonitor(
             Divergence = _divergence,
             Storage = _hasStepped ? DescribeStorage() : null,
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
+            OldestHeld = DescribeWaiting(_backlog?.OldestHeld),
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
             UnmigratedGrains = _backlog?.UnmigratedGrains is > 0 and var unmigrated ? unmigrated : null,

@@ -83,6 +83,8 @@ internal sealed class ReplicatedGrainService(
 
     public WaitingWork? OldestWork => _applier.OldestWork;
 
+    public WaitingWork? OldestHeld => Feature<HeldBacklog>().Oldest;
+
     public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;

@@ -571,7 +571,7 @@ public sealed partial class SchemaTests : IDisposable
         {
             old.Time += TimeSpan.FromMinutes(1);
             service.Apply(GrainCall.Remind.Encode(), NextCallAfter(old));
-            Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Postponements);
+            Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Hold!.Attempts);
         }
 
         remedied.Import(TestReplica.Export(service.State), "*");

@@ -28,7 +28,7 @@ public sealed class WaitingWorkTests
             {"$fields":{"sent":1,"note":""},"$waiting":{"reminders":[
             {"name":"audit","due":"2026-01-01T12:01:30+00:00","period":"01:00:00","failures":0},
             {"name":"cut-off","due":"2026-01-01T12:01:00+00:00","period":null,"failures":0}],
-            "oneWayCalls":[{"method":"Planner.Receive","due":"2026-01-01T12:00:00+00:00"}],"hasMore":false}}
+            "oneWayCalls":[{"method":"Planner.Receive","due":"2026-01-01T12:00:00+00:00"}],"held":[],"hasMore":false}}
             """.ReplaceLineEndings(""),
             $"{await ReadAsync()}"
         );
@@ -48,7 +48,7 @@ public sealed class WaitingWorkTests
         Assert.Throws<PbftOperationException>(_grains.RunReminders);
 
         Assert.Equal(
-            """{"$waiting":{"reminders":[{"name":"ring","due":"2026-01-01T12:00:01+00:00","period":null,"failures":1}],"oneWayCalls":[],"hasMore":false}}""",
+            """{"$waiting":{"reminders":[{"name":"ring","due":"2026-01-01T12:00:01+00:00","period":null,"failures":1}],"oneWayCalls":[],"held":[],"hasMore":false}}""",
             $"{await ReadAlarmAsync()}"
         );
         _grains.SignInAs("eve");

@@ -78,6 +78,9 @@ public sealed record ReplicaHealthDocument
     /// </summary>
     public WaitingWorkDocument? OldestWork { get; init; }
 
+    /// <summary>Work that waits for an index, a migration or another build. Its name has the cause. Null if there is none.</summary>
+    public WaitingWorkDocument? OldestHeld { get; init; }
+
     /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
     public WaitingWorkDocument? OldestRequest { get; init; }
 

@@ -71,6 +71,9 @@ internal interface IBacklogSource
     /// <summary>The oldest reminder, one-way call, stream item or callback; null for none. Thread-safe.</summary>
     WaitingWork? OldestWork { get; }
 
+    /// <summary>Old work that cannot run yet, with its cause in its name; null if no work is held. Thread-safe.</summary>
+    WaitingWork? OldestHeld { get; }
+
     /// <summary>The oldest unanswered request of the outbox; null for none. Thread-safe.</summary>
     WaitingWork? OldestRequest { get; }
 

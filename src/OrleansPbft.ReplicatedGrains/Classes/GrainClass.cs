@@ -234,6 +234,10 @@ internal sealed class GrainClass
     /// <exception cref="OperationRejectedException">There is no such method.</exception>
     public (GrainMethod Method, AccessRule Rule) Get(string method) => Find(method) ?? throw NoSuchMethod(method);
 
+    /// <summary>Describes what the class stores, and all that scheduled work can pass to it.</summary>
+    public string DescribeMessages() =>
+        $"{Type.IsAssignableTo(typeof(IRemindable))} {SchemaBuilder.Describe(this, MessageSlot.DeclaredBy(this))}";
+
     /// <summary>Finds the migration that a grain needs next; null if it needs none, or does not exist.</summary>
     public GrainMigration? FindMigration(GrainRecord record)
     {

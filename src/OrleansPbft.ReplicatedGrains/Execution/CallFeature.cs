@@ -43,8 +43,8 @@ internal abstract class CallFeature
     /// <summary>The scan could not migrate a grain, so its stored values are not those that its class describes.</summary>
     public virtual void OnMigrationFailed(GrainTransaction transaction, GrainClass grain, string key) { }
 
-    /// <summary>True if scheduled work has failed for a cause that an upgrade can remove. The work is then kept.</summary>
-    public virtual bool MustWait(RunningCall call) => false;
+    /// <summary>Names the <see cref="Hold.Cause"/> of scheduled work that has failed; null if the feature knows none.</summary>
+    public virtual string? FindHoldCause(RunningCall call) => null;
 
     /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
     public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }

@@ -197,9 +197,9 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     private void Migrate(Invocation call, GrainMigration first)
     {
         _ = transaction.Ordered; // so that even a read-only call is saved
-        transaction.Call!.HasMigrated = true;
         for (GrainMigration? next = first; next is not null; )
         {
+            transaction.Call!.Migration = $"the {next}";
             var step = new MigrationInvocation(call.Class, call.Path, next) { MustFinish = true };
             try
             {

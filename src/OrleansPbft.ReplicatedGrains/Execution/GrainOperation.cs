@@ -36,8 +36,8 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>What the operation may have done so far. Some of that may have been rolled back.</summary>
     public OperationEffects Effects { get; set; }
 
-    /// <summary>True if the operation has failed for a passing cause, such as an index that is being filled.</summary>
-    public bool MustWait { get; set; }
+    /// <summary>The passing cause for which the operation may fail, as a <see cref="Hold.Cause"/>; null for none.</summary>
+    public string? WaitsFor { get; set; }
 
     /// <summary>True if the operation may enlarge a state that has reached its quota.</summary>
     public bool IsExemptFromQuota { get; set; }

@@ -203,7 +203,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            var isPassing = call.Ordered!.MustWait;
+            var isPassing = call.Ordered!.WaitsFor is not null;
             var reason = Fail(call, guard.Request.Encode(), failure).Data;
             return CompleteFailure(call, () => guard.OnFailed(reason, isPassing));
         }
@@ -240,6 +240,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain))
         )
             return Complete(call, Done(True), (work.Path, work.Name));
+        if (new HeldWork(State).TryAppend(work, ordered.Context))
+            return Complete(call, Done(True), (work.Path, work.Name));
         try
         {
             if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
@@ -254,16 +256,27 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (OperationRejectedException failure)
         {
             State.RollbackTo(taken);
-            var isKept = MustWait(call, work);
+            var cause = FindHoldCause(call, work);
             State.RollbackTo(taken); // reading arguments may have run constructors
             call.Reset(effects);
             call.Steps += GrainPrices.StepsPerFailure;
             var error = ordered.OnFailed(failure);
-            if (isKept)
-                new Reminders(State).Add(work.Postponed(ordered.Context.Timestamp));
+            var isGivenUp =
+                cause == HeldWork.Unreadable
+                && work.Hold is not null
+                && Settings.Removals.Allows(HeldWork.RemovalOf(work));
+            if (isGivenUp)
+                scheduler.GiveUp(work, error);
+            else if (cause is not null)
+                new HeldWork(State).Hold(call, work, cause);
             else
                 scheduler.Fail(work, error);
-            Observer?.OnFailed($"The {work.Describe()} {work.Path}.{work.Name}", failure);
+            // An index or a migration that is under way is no fault, and one that has failed is reported itself.
+            if (ordered.WaitsFor is null)
+                Observer?.OnFailed(
+                    $"The {work.Describe()} {work.Path}.{work.Name}{(isGivenUp ? ", which is given up," : "")}",
+                    failure
+                );
             return Complete(call, Done(True), (work.Path, work.Name));
         }
     }
@@ -283,22 +296,22 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         foreach (var feature in Features)
             feature.Reconcile(call);
         new RemovedTypes(State, classes).DeleteSome(call);
+        new HeldWork(State).Reconcile(call);
         call.WaiveCostSince(cost);
         _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
         _hasReconciled |= !_isReconciled;
         return call.HasReconciled = !_isReconciled;
     }
 
-    /// <summary>
-    /// True if failed work cannot run yet, for example because this version cannot read a one-way call. Calls go on after
-    /// the check of an upgrade, so that check cannot rule this out.
-    /// </summary>
-    private bool MustWait(RunningCall call, ScheduledWork work) =>
-        call.Ordered!.MustWait
-        || Array.Exists(Features, feature => feature.MustWait(call))
-        || (
-            work is OneWayCall
-            && call.InTransaction(caller: null, transaction => work.FindLoss(new(transaction, options)) is not null)
+    /// <summary>Names what failed work must wait for; null if it has failed by itself.</summary>
+    /// <remarks>Calls go on after the check of an upgrade, so that check cannot rule out work that this version cannot read.</remarks>
+    private string? FindHoldCause(RunningCall call, ScheduledWork work) =>
+        call.Ordered!.WaitsFor
+        ?? Features.Select(feature => feature.FindHoldCause(call)).OfType<string>().FirstOrDefault()
+        ?? call.InTransaction(caller: null, transaction =>
+            work.FindLoss(new(transaction, options)) is not null && work.WasReadable(transaction)
+                ? HeldWork.Unreadable
+                : null
         );
 
     private static ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller) =>
@@ -339,12 +352,12 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
         if (tried.Outcome.Length <= options.MaxOutcomeBytes)
             return tried;
-        var hasUpgraded = call.HasReconciled || call.HasMigrated;
-        call.Ordered!.MustWait |= hasUpgraded;
+        var upgrade = call.Migration ?? (call.HasReconciled ? "the record of an upgrade" : null);
+        call.Ordered!.WaitsFor ??= upgrade;
         throw new OperationRejectedException(
             $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
                 + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
-                + (hasUpgraded ? " But first try again, because this call also had to record an upgrade." : "")
+                + (upgrade is null ? "" : " But first try again, because this call also had to record an upgrade.")
         );
     }
 

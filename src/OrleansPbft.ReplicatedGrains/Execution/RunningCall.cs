@@ -49,8 +49,8 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>True if the call's writes begin with those that fit the state to new classes.</summary>
     public bool HasReconciled { get; set; }
 
-    /// <summary>True if the call has had to run a grain's migration, within its own limits.</summary>
-    public bool HasMigrated { get; set; }
+    /// <summary>Names the last migration that the call has had to run within its own limits; null for none.</summary>
+    public string? Migration { get; set; }
 
     /// <summary>
     /// Set if a read waits for new events. The replica then holds the reply back until one of these
@@ -101,7 +101,7 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
         {
             if (budget.Failure is not null)
             {
-                Ordered?.MustWait |= HasMigrated; // the call may keep the limits once the scan has migrated the grain
+                Ordered?.WaitsFor ??= Migration; // the call may keep the limits once the scan has migrated the grain
                 GrainMeter.Use(new()); // the budget is used up, but writing the exception takes steps
             }
 

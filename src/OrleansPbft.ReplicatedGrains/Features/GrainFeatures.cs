@@ -45,9 +45,11 @@ internal static class GrainFeatures
             new HistorySweeper(state),
             new IndexBacklog(state, classes.Indexes),
             new MigrationBacklog(state),
+            new HeldBacklog(state),
             new UpgradePoll(removals =>
                 classes.Indexes.NeedsFill(state)
                 || classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan)
+                || new HeldWork(state).IsOutdated(classes, removals)
                 || Retention.HasChanged(state, classes, removals)
                 || new RemovedTypes(state, classes).FindApproved(removals) is not null
             ),

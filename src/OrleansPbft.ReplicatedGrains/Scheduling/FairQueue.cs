@@ -43,7 +43,7 @@ internal sealed class FairQueue(ServiceState state)
     /// <summary>The length of a turn. Shorter turns would spend more time on moving lanes.</summary>
     public const int ItemsPerTurn = 10;
 
-    private const string Items = Prefix + "item/"; // lane and id -> the part of the item's key before the id
+    private const string Items = Prefix + "item/"; // lane and id -> the item's key, or its prefix if the id follows that
     private const string Places = Prefix + "place/"; // lane -> Place
     private const string Probations = Prefix + "probation/"; // lane -> Probation
     private const string RegularTurns = Prefix + "regular/"; // time and ticket -> lane
@@ -67,12 +67,12 @@ internal sealed class FairQueue(ServiceState state)
     public Probation? ProbationOf(Lane lane) => state.Get<Probation>(Probations + lane);
 
     /// <summary>
-    /// Adds the item whose key is <paramref name="prefix"/> and <paramref name="id"/>. A new lane goes behind the lanes
-    /// that are due now.
+    /// Adds an item. A new lane goes behind the lanes that are due now.
     /// </summary>
-    public void Add(Lane lane, string prefix, string id, Instant now)
+    /// <param name="key">The key under which the item is stored. Unless the id ends it, no slash does.</param>
+    public void Add(Lane lane, string key, string id, Instant now)
     {
-        state.Put($"{Items}{lane}/{id}", prefix);
+        state.Put($"{Items}{lane}/{id}", key.EndsWith(id, StringComparison.Ordinal) ? key[..^id.Length] : key);
         var due = DueOf(id);
         if (state.Get<Place>(Places + lane) is not { } place)
             Move(lane, from: null, new Place(now.Microseconds, state.Revision, IsSuspect(lane)).For(due));
@@ -160,10 +160,10 @@ internal sealed class FairQueue(ServiceState state)
     private LaneHead? FindHead(string lane)
     {
         var items = $"{Items}{lane}/";
-        if (state.Range<string>(items).FirstOrDefault() is not ({ } key, var prefix))
+        if (state.Range<string>(items).FirstOrDefault() is not ({ } key, var stored))
             return null;
         var id = key[items.Length..];
-        return new(DueOf(id), prefix + id);
+        return new(DueOf(id), stored.EndsWith('/') ? stored + id : stored);
     }
 
     /// <summary>A lane's place in its rotation. Times are in microseconds of agreed time.</summary>

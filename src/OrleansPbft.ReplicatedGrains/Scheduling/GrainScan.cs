@@ -47,6 +47,7 @@ internal abstract record GrainScan(
             Due = now.Microseconds,
             Postponements = 0,
             WaitingSince = null,
+            Hold = null,
             Suspects = Postponements > 0 ? MaxSliceGrains : Math.Max(0, Suspects - 1),
         };
 }

@@ -1,12 +1,17 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The work that a grain has scheduled, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
+/// <summary>The work that a grain has scheduled, or that is held for it, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
 /// <remarks>
 /// The right to read a state must not reveal who has called, or with what. So this has no caller, no argument, and not
 /// the key of a call's receiver.
 /// </remarks>
 /// <param name="HasMore">True if a list has ended at one of the limits.</param>
-internal sealed record GrainWork(List<WaitingReminder> Reminders, List<WaitingCall> OneWayCalls, bool HasMore)
+internal sealed record GrainWork(
+    List<WaitingReminder> Reminders,
+    List<WaitingCall> OneWayCalls,
+    List<HeldCall> Held,
+    bool HasMore
+)
 {
     /// <summary>Its name beside the grain's states. It is never stored.</summary>
     public const string Member = "$waiting";
@@ -28,11 +33,12 @@ internal sealed record GrainWork(List<WaitingReminder> Reminders, List<WaitingCa
         byte[] both = "{}"u8.SequenceEqual(state) ? own : [.. state[..^1], (byte)',', .. own[1..]];
         if (both.Length <= maxBytes)
             return both;
-        return Reminders is [] && OneWayCalls is []
+        return Reminders is [] && OneWayCalls is [] && Held is []
             ? state
             : new GrainWork(
                 Reminders[..(Reminders.Count / 2)],
                 OneWayCalls[..(OneWayCalls.Count / 2)],
+                Held[..(Held.Count / 2)],
                 HasMore: true
             ).AddTo(state, maxBytes);
     }
@@ -56,4 +62,12 @@ internal sealed record WaitingCall(string Method, DateTimeOffset Due)
 {
     public static WaitingCall Of(ScheduledWork call) =>
         new($"{call.Grain}.{call.Method}", new Instant(call.Due).ToDateTimeOffset());
+}
+
+/// <summary>The first held work of one sender or stream.</summary>
+/// <param name="WaitsFor">See <see cref="Hold.Cause"/>.</param>
+internal sealed record HeldCall(string Method, string WaitsFor, DateTimeOffset Since)
+{
+    public static HeldCall Of(HeldHead head) =>
+        new(head.Method, head.Cause, new Instant(head.Since).ToDateTimeOffset());
 }

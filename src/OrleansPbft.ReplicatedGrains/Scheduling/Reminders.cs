@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
@@ -26,11 +27,13 @@ internal sealed class Reminders(ServiceState state)
 
     private const string Channels = ByTime + "channel/";
 
+    /// <summary>The channels of <see cref="HeldWork"/>, under their receivers. Their rows are sorted by place.</summary>
+    private const string HeldChannels = ByTime + "held/";
+
     /// <summary>
-    /// The size limit of work that is not postponed. Postponing enlarges a record, and must not fail, because it happens
-    /// after ordering.
+    /// The size limit of new work. Postponing or holding it enlarges a record, and must not fail.
     /// </summary>
-    private const int MaxNewBytes = ServiceState.MaxBytes - 1024;
+    private const int MaxNewBytes = ServiceState.MaxBytes - (8 << 10);
 
     public static RowKind[] Rows =>
         [
@@ -39,6 +42,7 @@ internal sealed class Reminders(ServiceState state)
             new(ByAge, OnImport.Rebuild),
             new(PollKey, OnImport.Rebuild),
             new(FairQueue.Prefix, OnImport.Rebuild),
+            .. HeldWork.Rows,
         ];
 
     public FairQueue Lanes { get; } = new(state);
@@ -85,7 +89,7 @@ internal sealed class Reminders(ServiceState state)
     {
         // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
         var stored = state.Encode(work);
-        if (work.Postponements == 0 && stored.Length > MaxNewBytes)
+        if (work is { Postponements: 0, Hold: null } && stored.Length > MaxNewBytes)
             throw new OperationRejectedException(
                 $"The {work.Describe()} {work.Grain}.{work.Name} takes {stored.Length} bytes, and the limit is {MaxNewBytes}. Let the receiver fetch the data."
             );
@@ -95,18 +99,49 @@ internal sealed class Reminders(ServiceState state)
             state.Put(IdOf(work.Path, work.Name), work.Due);
         }
 
-        var (prefix, id) = (PrefixOf(work), IdOf(work));
+        var (prefix, id) = (PrefixOf(work), RowIdOf(work));
         var first = prefix == ByTime ? null : state.Keys(prefix).FirstOrDefault();
         Invariant.Require(id != first, "an item enters its channel once");
         if (first is null || string.CompareOrdinal(id, first) <= 0)
         {
             List(work, prefix, now);
-            // The delivery of an error takes the place of the failed item, at the front of its channel.
+            // The delivery of an error, or held work that has failed again, takes its old place at the front.
             if (first is not null && FindFirst(prefix) is { } displaced)
                 Unlist(displaced);
         }
 
         state.PutBytes(prefix + id, stored);
+    }
+
+    /// <summary>Finds the held work of the same sender or stream and the same receiver; null if there is none.</summary>
+    public (ScheduledWork First, ScheduledWork Last, int LastBytes)? FindHeldBefore(ScheduledWork work)
+    {
+        if (work.Channel is null || !state.Keys(HeldChannels + work.Path.Prefix).Any())
+            return null;
+        var prefix = HeldChannelOf(work);
+        if (state.Keys(prefix, isDescending: true).FirstOrDefault() is not { } key)
+            return null;
+        var last = state.FindBytes(prefix + key)!.Value;
+        return (FindFirst(prefix)!, state.Decode<ScheduledWork>(last), last.Length);
+    }
+
+    /// <summary>Stores held work at its place, behind the first work of its channel.</summary>
+    public void Append(ScheduledWork held) => state.Put(PrefixOf(held) + RowIdOf(held), held);
+
+    /// <summary>Makes listed work due now.</summary>
+    public void Advance(ScheduledWork work, Instant now)
+    {
+        var (prefix, due) = (PrefixOf(work), work with { Due = now.Microseconds });
+        Delete(prefix, work);
+        Unlist(work);
+        if (prefix == ByTime)
+        {
+            Add(due, now);
+            return;
+        }
+
+        List(due, prefix, now);
+        Append(due);
     }
 
     /// <summary>Removes work that has its turn, and lists the next item of its channel.</summary>
@@ -117,7 +152,10 @@ internal sealed class Reminders(ServiceState state)
         Delete(prefix, work);
         if (FindFirst(prefix) is { } next)
         {
-            Invariant.RequireAtLeast(next.Due, work.Due, "the items of a channel run in order");
+            Invariant.Require(
+                string.CompareOrdinal(RowIdOf(next), RowIdOf(work)) > 0,
+                "the items of a channel run in order"
+            );
             List(next, prefix, now);
         }
 
@@ -176,8 +214,8 @@ internal sealed class Reminders(ServiceState state)
     }
 
     /// <summary>
-    /// Finds a grain's first reminders by name, and the first one-way calls in its channel. Other work is stored only
-    /// under its time or its stream, so finding it would take a scan.
+    /// Finds a grain's first reminders by name, the first one-way calls in its channel, and the work that is held for it.
+    /// Other work is stored only under its time or its stream, so finding it would take a scan.
     /// </summary>
     /// <param name="copy">Gets the rows that were read, so that it gives the same answer; null for none.</param>
     /// <returns>Null if there is no such work.</returns>
@@ -194,7 +232,9 @@ internal sealed class Reminders(ServiceState state)
             });
         var calls = ReadFirst<ScheduledWork>(ChannelOf(OneWayCall.ChannelOf($"{grain}")))
             .ConvertAll(static entry => WaitingCall.Of(entry.Value));
-        return reminders is [] && calls is [] && !hasMore ? null : new(reminders, calls, hasMore);
+        var held = ReadFirst<HeldHead>(HeldWork.Heads + grain.Prefix)
+            .ConvertAll(static entry => HeldCall.Of(entry.Value));
+        return reminders is [] && calls is [] && held is [] && !hasMore ? null : new(reminders, calls, held, hasMore);
 
         List<(string Key, T Value)> ReadFirst<T>(string prefix)
         {
@@ -226,11 +266,27 @@ internal sealed class Reminders(ServiceState state)
 
     /// <summary>The prefix of the work's channel, or <see cref="ByTime"/> if the work has no channel.</summary>
     private static string PrefixOf(ScheduledWork work) =>
-        work is { Postponements: 0, Channel: { } name } ? ChannelOf(name) : ByTime;
+        work switch
+        {
+            { Channel: null } or { Postponements: > 0 } => ByTime,
+            { Hold: null } => ChannelOf(work.Channel),
+            _ => HeldChannelOf(work),
+        };
+
+    /// <summary>What follows the prefix in the key of the work. Held work keeps its place, although it is due later.</summary>
+    private static string RowIdOf(ScheduledWork work) =>
+        work is { Channel: not null, Hold.Place: var place }
+            ? place.ToString("D20", CultureInfo.InvariantCulture)
+            : IdOf(work);
+
+    private static string HeadKeyOf(ScheduledWork held) => HeldWork.Heads + held.Path.Prefix + held.SortKey;
+
+    private static string HeldChannelOf(ScheduledWork work) =>
+        ChannelOf(work.Channel!, HeldChannels + work.Path.Prefix);
 
     /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
-    private static string ChannelOf(string name) =>
-        $"{Channels}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16))}/";
+    private static string ChannelOf(string name, string channels = Channels) =>
+        $"{channels}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16))}/";
 
     private ScheduledWork? FindFirst(string prefix) =>
         prefix == ByTime ? null : state.Range<ScheduledWork>(prefix).FirstOrDefault().Value;
@@ -242,7 +298,7 @@ internal sealed class Reminders(ServiceState state)
 
     private void Delete(string prefix, ScheduledWork work)
     {
-        state.DeleteExisting(prefix + IdOf(work), "work leaves its queue once");
+        state.DeleteExisting(prefix + RowIdOf(work), "work leaves its queue once");
         if (work is Reminder)
             state.DeleteExisting(IdOf(work.Path, work.Name), "a reminder is indexed by its name");
     }
@@ -250,8 +306,11 @@ internal sealed class Reminders(ServiceState state)
     private void List(ScheduledWork work, string prefix, Instant now)
     {
         GrainMeter.Charge(GrainPrices.StepsPerListing);
-        Lanes.Add(Lane.Of(work), prefix, IdOf(work), now);
+        var row = prefix + RowIdOf(work);
+        Lanes.Add(Lane.Of(work), row, IdOf(work), now);
         state.Put(AgeKeyOf(work), $"{work.Grain}.{work.Method}");
+        if (work.Hold is { } hold)
+            state.Put(HeadKeyOf(work), new HeldHead(row, work.Method, hold.Cause, work.WaitingSince ?? work.Due));
     }
 
     private void Unlist(ScheduledWork work)
@@ -259,5 +318,7 @@ internal sealed class Reminders(ServiceState state)
         GrainMeter.Charge(GrainPrices.StepsPerListing);
         Lanes.Remove(Lane.Of(work), IdOf(work));
         state.DeleteExisting(AgeKeyOf(work), "the work in a lane is indexed by its age");
+        if (work.Hold is not null)
+            state.DeleteExisting(HeadKeyOf(work), "held work in a lane is indexed by its grain");
     }
 }

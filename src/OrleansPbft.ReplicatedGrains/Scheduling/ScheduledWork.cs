@@ -32,11 +32,22 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <inheritdoc cref="GrainTransaction.Origin"/>
     public string? Origin { get; init; }
 
-    /// <summary>How often in a row the replicas did not agree on this work, or their version could not run it.</summary>
+    /// <summary>How often in a row the replicas did not agree on this work.</summary>
     public int Postponements { get; init; }
 
     /// <summary>When the work was first due, if it has been retried or postponed since; otherwise null.</summary>
     public long? WaitingSince { get; init; }
+
+    /// <summary>Null unless the work is held.</summary>
+    public Hold? Hold { get; init; }
+
+    /// <summary>Returns the work to try again after it could not run for a cause that will pass.</summary>
+    public ScheduledWork Held(string cause, Instant now) =>
+        BackOff(now, Hold?.Attempts ?? 0) with
+        {
+            Hold = new(cause, Hold?.Place ?? 0, (Hold?.Attempts ?? 0) + 1),
+            Postponements = 0,
+        };
 
     /// <summary>Returns the work to schedule after the replicas did not agree on its outcome.</summary>
     /// <remarks>
@@ -44,7 +55,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// the work are enough to fail it.
     /// </remarks>
     public ScheduledWork Postponed(Instant now) =>
-        (this with { Postponements = Postponements + 1 }).BackOff(now, Postponements);
+        (this with { Postponements = Postponements + 1, Hold = null }).BackOff(now, Postponements);
 
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
@@ -61,6 +72,17 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
 
     /// <summary>Describes why the current classes cannot run the work; null if they can.</summary>
     public abstract string? FindLoss(StoredStateCheck check);
+
+    /// <summary>False if no upgrade is to blame for a <see cref="FindLoss"/>, so that waiting would not help.</summary>
+    public virtual bool WasReadable(GrainTransaction transaction) => true;
+
+    /// <summary>Returns the work that reports that this work will never run; null if the log is enough.</summary>
+    public virtual ScheduledWork? GiveUp(string error) => null;
+
+    /// <summary>Returns the work to hold behind earlier work. Work whose channel has a bound may return a report in its place.</summary>
+    /// <param name="last">The last work that is held in the channel. Returning its <see cref="Hold.Place"/> replaces it.</param>
+    /// <param name="isFull">True if the channel has reached <see cref="HeldWork.MaxBytes"/>, or the state its quota.</param>
+    public virtual ScheduledWork Behind(ScheduledWork last, bool isFull) => this;
 
     /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
@@ -107,6 +129,7 @@ internal sealed record Reminder(
         Name.Length is > 0 and <= MaxNameChars
         && Failures >= 0
         && Postponements >= 0
+        && Hold is null or { Cause.Length: <= GrainOperation.MaxTracedErrorChars, Attempts: >= 0 }
         && (Origin is null || WorkOrigin.Parse(Origin) is not null)
         && First >= 0
         && Due >= First
@@ -142,6 +165,7 @@ internal sealed record Reminder(
                 Failures = 0,
                 Postponements = 0,
                 WaitingSince = null,
+                Hold = null,
             };
 
     public override string Describe() => "reminder";

@@ -59,7 +59,14 @@ internal sealed class WorkScheduler(
     public void Fail(ScheduledWork taken, string error)
     {
         if (taken.AfterFailure(Now, error) is { } retry)
-            _scheduled.Add(retry with { Postponements = 0 }, Now);
+            Retry(retry);
+    }
+
+    /// <summary>Schedules the report, if any, of work that will never run.</summary>
+    public void GiveUp(ScheduledWork taken, string error)
+    {
+        if (taken.GiveUp(error) is { } report)
+            Retry(report);
     }
 
     /// <summary>Handles an item that has failed without an outcome. Returns true if later items will overtake it.</summary>
@@ -84,6 +91,10 @@ internal sealed class WorkScheduler(
             Postpone(failed, lane, probation.Failures);
         return probation is not null;
     }
+
+    /// <remarks>Held work in a channel stays held, so that it keeps its place before the later work.</remarks>
+    private void Retry(ScheduledWork work) =>
+        _scheduled.Add(work with { Postponements = 0, Hold = work.Channel is null ? null : work.Hold }, Now);
 
     private void EndTurn(Lane lane)
     {

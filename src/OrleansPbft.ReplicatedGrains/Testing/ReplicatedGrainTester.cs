@@ -86,6 +86,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <summary>Makes the replicas behave as if the state had reached its quota.</summary>
     internal bool IsStateFull { get; set; }
 
+    /// <summary>The rows of the first replica.</summary>
+    internal ServiceState Values => _first.Values;
+
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
@@ -241,9 +244,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 );
             if (new RemovalConsent(allowedRemovals).FindMissing(preview.Removals) is [_, ..] missing)
                 throw new InvalidDataException(Removal.Refuse(missing, $"Pass their names to {nameof(Import)}."));
-            _removals = [.. preview.Removals.Select(static removal => removal.Name)];
-            _sequence = Math.Max(_sequence, TestReplica.LastPublishedIn(imported));
-            Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
+            Restore(lines, imported, [.. preview.Removals.Select(static removal => removal.Name)]);
         }
     }
 
@@ -355,6 +356,20 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         if (_sequence > 0)
             throw new InvalidOperationException($"Call {method} before the first call of a grain.");
+    }
+
+    /// <summary>Like <see cref="Import"/> without its checks, as if the members had checked an earlier state.</summary>
+    internal void ImportUnchecked(string lines, params string[] removals)
+    {
+        lock (_gate)
+            Restore(lines, _first.Parse(lines), removals);
+    }
+
+    private void Restore(string lines, StateTable parsed, string[] removals)
+    {
+        _removals = removals;
+        _sequence = Math.Max(_sequence, TestReplica.LastPublishedIn(parsed));
+        Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
     }
 
     private ClientId Name(string name, string[] roles)

@@ -27,6 +27,7 @@ internal sealed class StoredStateCheck(
     private readonly int _maxRewriteBytes = (options ?? new() { Cluster = new(4) }).MaxOutcomeBytes / 4 * 3;
 
     private readonly Dictionary<GrainClass, int> _removedMigrations = [];
+    private readonly Dictionary<string, (long Count, string Example)> _givenUp = [];
 
     /// <summary>
     /// If not null, a value that no call could write back is no loss. This list gets its name, and its bytes in the form
@@ -105,6 +106,12 @@ internal sealed class StoredStateCheck(
             .. features
                 .SelectMany(feature => feature.FindRemovals(this))
                 .Concat(removed.All.Select(removed.Describe))
+                .Concat(
+                    _givenUp.Select(static held => new Removal(
+                        held.Key,
+                        $"gives up {Removal.DescribeCount(held.Value.Count, "held call")} that this build cannot read, such as for {held.Value.Example}"
+                    ))
+                )
                 .OrderBy(static removal => removal.Name, StringComparer.Ordinal),
         ];
     }
@@ -175,7 +182,11 @@ internal sealed class StoredStateCheck(
 
         foreach (var work in new Reminders(values).All.SelectMany(check.WithSuccessors))
         {
-            if (work.FindLoss(check) is { } loss)
+            if (work.FindLoss(check) is not { } loss)
+                continue;
+            if (work.Hold is not null)
+                check.GiveUp(work, loss);
+            else
                 losses.TryAdd(
                     work.Grain,
                     $"{work.Path} has the {(work is OneWayCall ? "waiting call" : work.Describe())} {work.Name}, but {loss}"
@@ -255,6 +266,14 @@ internal sealed class StoredStateCheck(
         {
             return $"{failure.Message.TrimEnd('.')}. {remedy}".TrimEnd();
         }
+    }
+
+    /// <summary>Counts held work that the classes cannot read. It must not keep the members from every later upgrade.</summary>
+    private void GiveUp(ScheduledWork held, string loss)
+    {
+        var name = HeldWork.RemovalOf(held);
+        var (count, example) = _givenUp.GetValueOrDefault(name, (0, $"{held.Path}: {loss}"));
+        _givenUp[name] = (count + 1, example);
     }
 
     private IEnumerable<ScheduledWork> WithSuccessors(ScheduledWork first)

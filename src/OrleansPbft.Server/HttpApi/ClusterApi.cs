@@ -119,6 +119,7 @@ internal static class ClusterApi
                         : "Only members can see the cause.",
                     Divergence = health.Divergence is { } found ? found with { Names = null } : null,
                     OldestWork = health.OldestWork is { } work ? work with { Name = null } : null,
+                    OldestHeld = health.OldestHeld is { } held ? held with { Name = null } : null,
                     OldestRequest = health.OldestRequest is { } request ? request with { Name = null } : null,
                     CallProblems =
                     [

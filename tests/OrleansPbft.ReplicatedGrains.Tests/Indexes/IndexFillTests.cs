@@ -171,12 +171,8 @@ public sealed class IndexFillTests
         await old.Asset("counter").CountLater("ann");
         var tester = Start<IndexedAsset>(old);
 
-        Assert.Contains(
-            "being filled",
-            Assert.Throws<PbftOperationException>(tester.RunReminders).Message,
-            StringComparison.Ordinal
-        );
-        tester.Time += TimeSpan.FromSeconds(1);
+        tester.PollOnce();
+        Assert.Single(new Reminders(tester.Values).All, static work => work.Hold is not null);
         tester.RunReminders();
 
         Assert.Equal("counter", await tester.FindAsync(ValueRange.Of("red", 2), "Look"));

@@ -61,6 +61,8 @@ internal sealed record IndexFill(
         );
         if (next is not null)
             new Reminders(state).Add(ContinueAt(next, transaction.Timestamp));
+        else
+            new HeldWork(state).Wake(transaction.Ordered);
     }
 
     /// <param name="maxChars">The slice ends when its terms and keys have so many characters.</param>

@@ -80,7 +80,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         if (status.State == IndexState.Ready)
             return status;
 
-        transaction.Call?.Ordered?.MustWait = true;
+        transaction.Call?.Ordered?.WaitsFor = $"the index {index}";
         var advice =
             status.State == IndexState.Paused
                 ? "It is paused until the state is below its quota, and the class can read its stored data."

@@ -46,12 +46,8 @@ internal sealed record MigrationScan(
         var store = new MigrationStore(state, grain);
         if (store.Progress is var progress && progress.Scan != Prefix)
             return;
-        if (new SchemaStore(state, transaction.Classes).IsBlocked(grain, transaction.Call!))
-        {
-            new Reminders(state).Add(base.AfterFailure(now, error: ""));
-            return;
-        }
 
+        transaction.UseSchema(grain); // holds the scan while the class would misread its data
         var keys = progress.IsScanning ? state.Keys($"{Grain}/", Key, Last + '\0') : state.Keys(progress.Failures, Key);
         var (next, entry, scanned) = RunSlice(transaction, store, [.. keys.Take(MaxGrains + 1)]);
 
@@ -67,6 +63,8 @@ internal sealed record MigrationScan(
             );
         if (next is null && progress is { IsMigrating: true, Failed: > 0 })
             store.Invalidate(transaction.Call!);
+        if (next is null && grain.Version > 0)
+            new HeldWork(state).Wake(transaction.Ordered);
         var successor = (MigrationScan)ContinueAt(next ?? "", now) with { Entry = entry, Error = null };
         if (next is not null)
             new Reminders(state).Add(successor);
@@ -166,7 +164,7 @@ internal sealed record MigrationScan(
         {
             call.State.RollbackTo(savepoint);
             call.Steps += GrainPrices.StepsPerFailure;
-            if (!call.Ordered!.MustWait) // for example, for the migration of a grain that this one calls
+            if (call.Ordered!.WaitsFor is null) // for example, for the migration of a grain that this one calls
                 call.Runner.Observer?.OnFailed($"The migration {step.Path}.{step.Name}", failure);
             return GrainFailure.Shorten(
                 GrainClient.SplitDetails(failure.Message).Message,
@@ -175,7 +173,7 @@ internal sealed record MigrationScan(
         }
         finally
         {
-            (call.Ordered!.MustWait, call.HasMigrated) = (false, false); // the slice itself never waits for these causes
+            (call.Ordered!.WaitsFor, call.Migration) = (null, null); // the slice itself never waits for these causes
         }
     }
 }

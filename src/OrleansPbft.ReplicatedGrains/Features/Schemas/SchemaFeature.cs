@@ -7,7 +7,11 @@ internal sealed class SchemaFeature : CallFeature
 {
     private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover
 
-    public override RowKind[] Rows => [new(SchemaStore.Prefix, OnImport.Merge) { IsByType = true }];
+    public override RowKind[] Rows =>
+        [
+            new(SchemaStore.Prefix, OnImport.Merge) { IsByType = true },
+            new(SchemaStore.ChangesPrefix, OnImport.Rebuild) { IsByType = true },
+        ];
 
     /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
     public override void Reconcile(RunningCall call) =>
@@ -31,8 +35,11 @@ internal sealed class SchemaFeature : CallFeature
         call.WaiveCostSince(cost);
     }
 
-    public override bool MustWait(RunningCall call) =>
-        call.SchemaUses.Exists(use => new SchemaStore(call.State, call.Classes).IsBlocked(use.Grain, call));
+    public override string? FindHoldCause(RunningCall call) =>
+        call.SchemaUses.Find(use => new SchemaStore(call.State, call.Classes).IsBlocked(use.Grain, call)).Grain
+            is { } grain
+            ? $"a build that can read the stored data of {grain.Name}"
+            : null;
 
     public override void BeginCheck(StoredStateCheck check)
     {

@@ -25,6 +25,9 @@ internal sealed record SchemaUpdate(
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
     public int RemovedMigration { get; init; }
 
+    /// <summary>True if an observer or a callback is gone, or reads another type.</summary>
+    public bool ChangesReaders { get; init; }
+
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
 
     public Retirement[] Retirements { get; init; } = [];
@@ -44,6 +47,9 @@ internal sealed record SchemaUpdate(
 internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 {
     public const string Prefix = "~schema/";
+
+    /// <summary>For each grain type, when an update has last had <see cref="SchemaUpdate.ChangesReaders"/>.</summary>
+    public const string ChangesPrefix = "~schema-change/";
 
     private GrainClass[] Recorded =>
         [
@@ -66,6 +72,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         let row = RowOf(grain)
         from keys in GetUpdate(new(grain), row).Retirements.GroupBy(static one => one.Name)
         select Retirement.Describe(grain, [.. keys], values, hasSchema: !row.IsEmpty);
+
+    /// <summary>True if an upgrade has changed the observers or callbacks of a class at this time or later, in microseconds.</summary>
+    public bool HaveReadersChanged(GrainClass grain, long since) =>
+        state.Get<long?>(ChangesPrefix + grain.Name) >= since || GetUpdate(new(grain), RowOf(grain)).ChangesReaders;
 
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
     public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
@@ -182,6 +192,9 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                 )
             );
 
+    private static IEnumerable<string> ReadersOf(SchemaLine schema) =>
+        schema.All(SchemaKind.Observer).Concat(schema.All(SchemaKind.Callback)).Select(schema.PrintWithTypes);
+
     private ReadOnlyMemory<byte> RowOf(GrainClass grain) => state.FindBytes(grain.SchemaKey).GetValueOrDefault();
 
     private void Write(GrainClass grain, SchemaUpdate update, RunningCall call)
@@ -189,6 +202,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (call.Ordered is null)
             throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);
+        if (update.ChangesReaders)
+            state.Put(ChangesPrefix + grain.Name, call.Ordered.Context.Timestamp.Microseconds);
         foreach (var feature in call.Runner.Features)
             feature.OnSchemaChanged(call, grain, update.Changed);
     }
@@ -234,6 +249,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             {
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
                 Schema = schema,
+                ChangesReaders = recorded is not null && ReadersOf(recorded).Except(ReadersOf(schema)).Any(),
                 RemovedMigration = comparison.RemovedMigration,
             };
         }

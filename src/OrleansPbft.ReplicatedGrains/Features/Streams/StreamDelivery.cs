@@ -1,6 +1,7 @@
 using System.Reflection;
 using Orleans.Streams;
 using Orleans.Streams.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -22,7 +23,9 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private OperationRejectedException Failure =>
         new(
-            $"{_grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
+            item.Missed > 0
+                ? $"{_grain.Path} has missed {Removal.DescribeCount(item.Missed, "item")} of the stream {_stream}, from {item.Published} on, because too many were held. {item.Error}"
+                : $"{_grain.Path} has failed on the item at {item.Published} of the stream {_stream}, and will not get it again. {item.Error}"
         );
 
     public static Task DeliverAsync(ReplicatedGrain instance, StreamItem item) =>

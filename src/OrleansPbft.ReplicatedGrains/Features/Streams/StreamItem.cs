@@ -31,14 +31,33 @@ internal sealed record StreamItem(
     /// </summary>
     public long? SubscribersAsOf { get; init; }
 
+    /// <summary>If above 0, this is the error for so many items that exceeded the bound of held items, from this one on.</summary>
+    public long Missed { get; init; }
+
     public override string Method => nameof(IAsyncObserver<>.OnNextAsync);
 
     public override string Channel => $"stream {Name}";
 
     public override string Describe() => "delivery of a stream";
 
-    public override ScheduledWork? AfterFailure(Instant now, string error) =>
-        Error is null ? this with { Error = error } : null;
+    public override ScheduledWork? AfterFailure(Instant now, string error) => GiveUp(error);
+
+    public override ScheduledWork? GiveUp(string error) => Error is null ? this with { Error = error } : null;
+
+    /// <remarks>One error stands for all items in a row that find no room.</remarks>
+    public override ScheduledWork Behind(ScheduledWork last, bool isFull) =>
+        !isFull ? this
+        : last is StreamItem { Missed: > 0 } gap ? gap with { Missed = gap.Missed + 1 }
+        : this with { Item = Payload.Null, Error = $"The earlier items were waiting for {Hold!.Cause}.", Missed = 1 };
+
+    /// <remarks>A subscriber never could read an item if its observers and callbacks have not changed since that was published.</remarks>
+    public override bool WasReadable(GrainTransaction transaction) =>
+        transaction.Classes.Find(Grain) is not { } grain
+        || new SchemaStore(transaction.State, transaction.Classes).HaveReadersChanged(grain, WaitingSince ?? Due)
+        || (
+            new Subscriptions(transaction.State).Find(StreamPath.Parse(Name), Path)?.OnNext is { } onNext
+            && grain.Callbacks.FindInput(onNext) is null
+        );
 
     public override ScheduledWork? FindSuccessor(ServiceState state) => new Subscriptions(state).NextDelivery(this);
 

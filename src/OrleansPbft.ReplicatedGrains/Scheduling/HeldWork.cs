@@ -1,0 +1,168 @@
+using System.Runtime.CompilerServices;
+using System.Text;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Why scheduled work is <em>held</em>: it cannot run yet, and waits without losing its order (ADR 0091).</summary>
+/// <param name="Cause">What the work waits for, such as "the index Asset.Owner". It shows no key and no value.</param>
+/// <param name="Place">Orders the work in a channel of held work. It is about the number of bytes that came before it.</param>
+/// <param name="Attempts">How often in a row the work has been tried.</param>
+internal sealed record Hold(string Cause, long Place, int Attempts);
+
+/// <summary>Lists the first work of a channel of held work, or held work without a channel.</summary>
+/// <param name="Row">The key under which the work is stored.</param>
+/// <param name="Since">When the work was first due, in microseconds of agreed time.</param>
+internal sealed record HeldHead(string Row, string Method, string Cause, long Since);
+
+/// <summary>Keeps later work behind held work, and wakes held work when its cause may have gone.</summary>
+/// <remarks>
+/// Held work moves to a channel of its own for each sender or stream and each receiver. So it keeps its order, and holds
+/// up no other grain. Only its first item is tried again, with backoff. Waking only shortens that wait.
+/// </remarks>
+internal sealed class HeldWork(ServiceState state)
+{
+    /// <summary>The prefix of each <see cref="HeldHead"/>, under its grain.</summary>
+    public const string Heads = "~held/";
+
+    /// <summary>The bound of the held items of one subscription. It equals the retention of a stream's log.</summary>
+    public const int MaxBytes = 16 << 20;
+
+    /// <summary>What a smaller item counts, so that the bound also limits the number of rows.</summary>
+    public const int MinItemBytes = 1 << 10;
+
+    /// <summary>The cause of work that the current classes cannot read.</summary>
+    public const string Unreadable = "a build that can read it";
+
+    private const string BuildKey = "~held-by"; // a digest of the classes under which work was last held
+    private const string WakeKey = "~wake"; // the first head that is still to be woken
+    private const int MaxWokenBytes = 32 << 10;
+    private const int MaxComparedHeads = 100;
+
+    private static readonly ConditionalWeakTable<GrainClasses, string> Schemas = [];
+
+    private readonly Reminders _scheduled = new(state);
+
+    public static RowKind[] Rows =>
+        [new(Heads, OnImport.Rebuild), new(BuildKey, OnImport.Rebuild), new(WakeKey, OnImport.Rebuild)];
+
+    /// <summary>The oldest of the first heads; null if no work is held.</summary>
+    public WaitingWork? Oldest =>
+        state
+            .Range<HeldHead>(Heads)
+            .Take(MaxComparedHeads)
+            .Select(static entry => new WaitingWork(
+                $"{GrainPath.OfPrefix(entry.Key[Heads.Length..])}.{entry.Value.Method} waits for {entry.Value.Cause}",
+                entry.Value.Since
+            ))
+            .MinBy(static waiting => waiting.Since);
+
+    public bool IsWaking => state.Contains(WakeKey);
+
+    /// <summary>The name of the <see cref="Removal"/> that gives up held work which cannot be read.</summary>
+    public static string RemovalOf(ScheduledWork work) => Removal.NameOf("work", $"{work.Grain}.{work.Method}");
+
+    /// <summary>Stores work that has failed for a cause that will pass.</summary>
+    public void Hold(RunningCall call, ScheduledWork work, string cause)
+    {
+        var now = call.Ordered!.Context.Timestamp;
+        _scheduled.Add(work.Held(cause, now), now);
+        if (DigestOf(call.Classes, call.Runner.Settings.Removals) is var build && state.Get<string>(BuildKey) != build)
+            state.Put(BuildKey, build);
+    }
+
+    /// <summary>Stores work behind the held work of its sender or stream and its receiver. Returns false if there is none.</summary>
+    public bool TryAppend(ScheduledWork work, in OperationContext context)
+    {
+        if (work.Hold is not null || _scheduled.FindHeldBefore(work) is not var (first, last, lastBytes))
+            return false;
+        var place = last.Hold!.Place + Math.Max(lastBytes, MinItemBytes);
+        var held = work with { Hold = new(first.Hold!.Cause, place, Attempts: 0), Postponements = 0 };
+        var isFull = place - first.Hold.Place >= MaxBytes || context.IsStateFull;
+        _scheduled.Append(held.Behind(last, isFull));
+        return true;
+    }
+
+    /// <summary>True if work was held under other classes, or other approved removals.</summary>
+    public bool IsOutdated(GrainClasses classes, RemovalConsent removals) =>
+        state.Get<string>(BuildKey) is { } build && build != DigestOf(classes, removals);
+
+    /// <summary>Wakes held work after an upgrade.</summary>
+    public void Reconcile(RunningCall call)
+    {
+        if (!IsOutdated(call.Classes, call.Runner.Settings.Removals))
+            return;
+        state.Delete(BuildKey);
+        Wake(call.Ordered!);
+    }
+
+    /// <summary>Has the next polls try all held work again.</summary>
+    public void Wake(GrainOperation operation)
+    {
+        if (!state.Keys(Heads).Any())
+            return;
+        state.Put(WakeKey, "");
+        operation.Effects |= OperationEffects.Scheduled;
+    }
+
+    /// <summary>Makes the next few heads due.</summary>
+    public void WakeSome(Instant now)
+    {
+        var maxBytes = state.BytesWritten + MaxWokenBytes;
+        var key = state.Keys(Heads, from: state.Get<string>(WakeKey)!).FirstOrDefault();
+        for (; key is not null && state.BytesWritten < maxBytes; key = state.Keys(Heads, key + '\0').FirstOrDefault())
+        {
+            var work = state.GetExisting<ScheduledWork>(state.Get<HeldHead>(Heads + key)!.Row, "held work is stored");
+            if (work.Due > now.Microseconds)
+                _scheduled.Advance(work, now);
+        }
+
+        if (key is null)
+            state.Delete(WakeKey);
+        else
+            state.Put(WakeKey, key);
+    }
+
+    /// <summary>Digests what decides whether stored work can be read, or is given up. No code of the application runs.</summary>
+    private static string DigestOf(GrainClasses classes, RemovalConsent removals)
+    {
+        var schemas = Schemas.GetValue(classes, static classes =>
+            Hash(GrainMeter.Paused(() => string.Concat(classes.All.Select(static grain => grain.DescribeMessages()))))
+        );
+        return Hash(string.Join(',', removals.Names.Order(StringComparer.Ordinal).Prepend(schemas)));
+
+        static string Hash(string text) => Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
+    }
+}
+
+/// <summary>Wakes held work in polls, and tells the operator of it.</summary>
+internal sealed class HeldBacklog(ServiceState state) : BatchFeature
+{
+    private readonly HeldWork _held = new(state);
+    private volatile WaitingWork? _oldest;
+
+    /// <inheritdoc cref="IBacklogSource.OldestHeld"/>
+    public WaitingWork? Oldest => _oldest;
+
+    public override void OnRestored() => _oldest = _held.Oldest;
+
+    public override OperationEffects EndBatch(OperationEffects effects, Instant now)
+    {
+        if ((effects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
+            OnRestored();
+        return OperationEffects.None;
+    }
+
+    public override long? NextDue(MemberKeys members) => _held.IsWaking ? 0 : null;
+
+    public override Func<OperationEffects>? FindCleanup(MemberKeys members, Instant now) =>
+        _held.IsWaking
+            ? () =>
+            {
+                _held.WakeSome(now);
+                return OperationEffects.None;
+            }
+            : null;
+}

@@ -1,0 +1,276 @@
+using Orleans.Concurrency;
+using Orleans.Streams;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains.Tests.Indexes;
+using OrleansPbft.Testing;
+
+namespace OrleansPbft.ReplicatedGrains.Tests.Migrations;
+
+public interface IDispatcher : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Call(string receiver, string text);
+
+    Task Publish(string text, int padding);
+}
+
+public interface IGate : IReplicatedGrain, IGrainWithStringKey
+{
+    [OneWay]
+    Task Take(string text);
+
+    Task Subscribe();
+
+    Task Remind(bool isCancelled);
+
+    [ReadOnly]
+    Task<string> Log();
+}
+
+/// <summary>The same grain, after an upgrade has removed its one-way method.</summary>
+[Alias("Gate")]
+public interface IClosedGate : IReplicatedGrain, IGrainWithStringKey
+{
+    [ReadOnly]
+    Task<string> Log();
+}
+
+/// <summary>Scheduled work that cannot run yet waits in order, and never vanishes (ADR 0091).</summary>
+public sealed class HeldWorkTests
+{
+    [Fact]
+    public async Task Work_that_waits_for_an_index_keeps_its_order_and_holds_up_no_other_grain()
+    {
+        var old = await StartAsync(["0", "1", "2", "3"], subscribers: 2);
+        old.Time -= TimeSpan.FromSeconds(1);
+        foreach (var text in (string[])["grant-0", "revoke"])
+            await Sender(old).Publish(text, padding: 0);
+        await Sender(old).Call("2", "grant-2");
+        await Sender(old).Call("2", "revoke");
+        await Sender(old).Call("3", "revoke");
+        old.Time += TimeSpan.FromSeconds(1);
+        var tester = Upgrade<IndexedGate>(old);
+
+        // The fill is due only now, so all older work is tried before it.
+        tester.Time -= TimeSpan.FromMilliseconds(500);
+        tester.RunReminders();
+        var others = $"{await LogAsync(tester, "1")}, {await LogAsync(tester, "3")}";
+        var (held, state) = (await LogAsync(tester, "0") + await LogAsync(tester, "2"), StateOf(tester, "0"));
+        tester.Time += TimeSpan.FromMilliseconds(500);
+        tester.RunReminders();
+
+        Assert.Equal(("", "grant-0 revoke, revoke"), (held, others));
+        Assert.Contains(
+            "\"method\":\"OnNextAsync\",\"waitsFor\":\"the index Gate.Length\"",
+            state,
+            StringComparison.Ordinal
+        );
+        Assert.Equal("grant-0 revoke", await LogAsync(tester, "0"));
+        Assert.Equal("grant-2 revoke", await LogAsync(tester, "2"));
+        Assert.DoesNotContain("~held/", tester.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Work_waits_for_the_migration_of_a_grain_that_it_calls()
+    {
+        var tester = Upgrade<FailingGate>(await StartAsync(["a", "stuck"]));
+        await Sender(tester).Call("a", "ask");
+        await Sender(tester).Call("a", "later");
+        await tester.GetGrain<IGate>("a").Remind(isCancelled: false);
+
+        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var oldest = new HeldWork(tester.Values).Oldest;
+        tester = Upgrade<MigratedGate>(tester);
+        tester.RunReminders();
+
+        Assert.Matches("^Gate/a.(Take|ReceiveReminder) waits for the migration 1 ", oldest!.Name);
+        Assert.Matches("^(ask ask later|ask later ask)$", await LogAsync(tester, "a")); // a reminder has no order
+    }
+
+    [Fact]
+    public async Task A_held_reminder_can_be_cancelled()
+    {
+        var tester = Upgrade<FailingGate>(await StartAsync(["a", "stuck"]));
+        await tester.GetGrain<IGate>("a").Remind(isCancelled: false);
+        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var before = StateOf(tester, "a");
+
+        await tester.GetGrain<IGate>("a").Remind(isCancelled: true);
+
+        Assert.Contains("waitsFor", before, StringComparison.Ordinal);
+        Assert.DoesNotContain("$waiting", StateOf(tester, "a"), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_subscriber_gets_one_error_for_the_items_beyond_its_bound()
+    {
+        const int Items = (HeldWork.MaxBytes / 16_000) + 10;
+        var tester = Upgrade<FailingGate>(await StartAsync(["stuck"], subscribers: 1));
+        for (var item = 0; item < Items; item++)
+            await Sender(tester).Publish($"{item}", padding: 16_000);
+        Assert.Throws<PbftOperationException>(tester.RunReminders);
+
+        tester = Upgrade<MigratedGate>(tester);
+        tester.RunReminders();
+        await Sender(tester).Publish("last", padding: 0);
+        tester.RunReminders();
+
+        var log = (await LogAsync(tester, "stuck")).Split(' ');
+        var kept = log.Length - 2;
+        Assert.InRange(kept, Items - 100, Items - 1);
+        Assert.Equal(
+            [.. Enumerable.Range(0, kept).Select(static item => $"{item}"), $"missed-{Items - kept}", "last"],
+            log
+        );
+    }
+
+    [Fact]
+    public async Task Unreadable_work_waits_for_a_build_that_reads_it_or_for_consent()
+    {
+        var old = await StartAsync(["a"]);
+        await Sender(old).Call("a", "first");
+        await Sender(old).Call("a", "second");
+        var closed = UpgradeAfterCheck<ClosedGate>(old);
+        Assert.Throws<PbftOperationException>(closed.RunReminders);
+        closed.Time += TimeSpan.FromSeconds(1);
+        Assert.Throws<PbftOperationException>(closed.RunReminders);
+
+        var restored = Upgrade<Gate>(closed);
+        restored.RunReminders();
+        var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<ClosedGate>(closed));
+        var givenUp = Upgrade<ClosedGate>(closed, "work:Gate.Take");
+        Assert.Throws<PbftOperationException>(givenUp.RunReminders);
+
+        Assert.Equal("first second", await LogAsync(restored, "a"));
+        Assert.Contains("work:Gate.Take gives up 2 held calls", refusal.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("~due/", givenUp.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task An_item_is_held_only_if_an_upgrade_has_made_it_unreadable()
+    {
+        var old = await StartAsync(["a"], subscribers: 1);
+        await Sender(old).Publish("early", padding: 0);
+        var numeric = UpgradeAfterCheck<NumericGate>(old);
+        Assert.Throws<PbftOperationException>(numeric.RunReminders);
+        var never = new ReplicatedGrainTester(typeof(Dispatcher), typeof(NumericGate));
+        await never.GetGrain<IGate>("a").Subscribe();
+        await Sender(never).Publish("early", padding: 0);
+
+        var restored = UpgradeAfterCheck<Gate>(numeric);
+        restored.RunReminders();
+        Assert.Throws<PbftOperationException>(never.RunReminders);
+
+        Assert.Equal("early", await LogAsync(restored, "a"));
+        Assert.Equal("error", await LogAsync(never, "a"));
+    }
+
+    private static IDispatcher Sender(ReplicatedGrainTester tester) => tester.GetGrain<IDispatcher>("sender");
+
+    private static Task<string> LogAsync(ReplicatedGrainTester tester, string key) => tester.GetGrain<IGate>(key).Log();
+
+    private static string StateOf(ReplicatedGrainTester tester, string key) =>
+        tester.Run(GrainCall.GetState("Gate", key), isReadOnly: true).GetRawText();
+
+    private static async Task<ReplicatedGrainTester> StartAsync(string[] keys, int subscribers = 0)
+    {
+        var tester = new ReplicatedGrainTester(typeof(Dispatcher), typeof(Gate));
+        foreach (var (index, key) in keys.Index())
+        {
+            var gate = tester.GetGrain<IGate>(key);
+            await (index < subscribers ? gate.Subscribe() : gate.Remind(isCancelled: true));
+        }
+
+        return tester;
+    }
+
+    private static ReplicatedGrainTester Upgrade<TGate>(ReplicatedGrainTester old, params string[] removals)
+    {
+        var tester = new ReplicatedGrainTester(typeof(Dispatcher), typeof(TGate)) { Time = old.Time };
+        tester.Import(old.Export(), removals);
+        return tester;
+    }
+
+    private static ReplicatedGrainTester UpgradeAfterCheck<TGate>(ReplicatedGrainTester old)
+    {
+        var tester = new ReplicatedGrainTester(typeof(Dispatcher), typeof(TGate)) { Time = old.Time };
+        tester.ImportUnchecked(old.Export());
+        return tester;
+    }
+
+    [AllowSubscribers(typeof(IGate))]
+    internal sealed class Dispatcher : ReplicatedGrain, IDispatcher
+    {
+        public Task Call(string receiver, string text) => GrainFactory.GetGrain<IGate>(receiver).Take(text);
+
+        public Task Publish(string text, int padding) =>
+            this.GetStreamProvider("any")
+                .GetStream<string>("rights", "all")
+                .OnNextAsync(text + new string(' ', padding));
+    }
+
+    [AllowRead(GrainData.Keys | GrainData.State)]
+    internal abstract class LoggingGate : ReplicatedGrain
+    {
+        protected List<string> Entries { get; } = [];
+
+        public Task<string> Log() => Task.FromResult(string.Join(' ', Entries));
+    }
+
+    internal abstract class GateOf<TItem> : LoggingGate, IGate, IAsyncObserver<TItem>, IRemindable
+    {
+        public virtual async Task Take(string text)
+        {
+            if (text == "ask")
+                await GrainFactory.GetGrain<IGate>("stuck").Log();
+            Entries.Add(text);
+        }
+
+        public Task Subscribe() => this.GetStreamProvider("any").GetStream<TItem>("rights", "all").SubscribeAsync(this);
+
+        public async Task Remind(bool isCancelled)
+        {
+            var reminder = await this.RegisterOrUpdateReminder("ask", TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+            if (isCancelled)
+                await this.UnregisterReminder(reminder);
+        }
+
+        public Task ReceiveReminder(string reminderName, TickStatus status) => Take(reminderName);
+
+        public Task OnNextAsync(TItem item, StreamSequenceToken? token = null) => Take($"{item}".TrimEnd());
+
+        public Task OnErrorAsync(Exception ex) =>
+            Take(ex.Message.Split(' ') is [_, "has", "missed", var count, ..] ? $"missed-{count}" : "error");
+    }
+
+    internal sealed class Gate : GateOf<string>;
+
+    internal sealed class NumericGate : GateOf<int>;
+
+    internal sealed class ClosedGate : LoggingGate, IClosedGate;
+
+    internal sealed class IndexedGate : GateOf<string>
+    {
+        [Indexed]
+        public int Length => Key.Length;
+
+        public override Task Take(string text)
+        {
+            if (text == $"grant-{Key}")
+                FindKeys<IGate>(nameof(Length), ValueRange.Of(1));
+            return base.Take(text);
+        }
+    }
+
+    internal sealed class FailingGate : GateOf<string>
+    {
+        [Migration(1)]
+        private void Convert() => ArgumentOutOfRangeException.ThrowIfEqual(Key, "stuck");
+    }
+
+    internal sealed class MigratedGate : GateOf<string>
+    {
+        [Migration(1)]
+        private void Convert() => Entries.TrimExcess();
+    }
+}
