@@ -20,6 +20,16 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
     private readonly CallBudget _budget = GrainMeter.Current!;
 
+    /// <summary>
+    /// The collections of classes with failed migrations. Such a collection may lack the entries that the migration
+    /// would add, so the grain's record stands for those entries: it is refused, or else has no value.
+    /// </summary>
+    private ValueSource[] Incomplete =>
+        field ??= Array.FindAll(sources, source =>
+            source is { Collection: not null, Grain.Version: > 0 }
+            && new MigrationStore(transaction.State, source.Grain).Progress.Failed > 0
+        );
+
     /// <summary>Runs one of the other methods, unless the caller has values from another history.</summary>
     /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the caller's previous call; null for none.</param>
     public FeedAnswer<T> Answer<T>(EventPosition? seen, Func<FeedQuery, T> read)
@@ -75,7 +85,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     public ScanPage Scan(string after)
     {
         using var page = MessagePackBuffer.Rent();
-        foreach (var prefix in sources.Select(static source => source.Prefix).Distinct().Order(StringComparer.Ordinal))
+        foreach (var prefix in sources.SelectMany(PrefixesOf).Distinct().Order(StringComparer.Ordinal))
         {
             var isResumed = after.StartsWith(prefix, StringComparison.Ordinal);
             if (!isResumed && string.CompareOrdinal(prefix, after) < 0)
@@ -132,31 +142,53 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         return null;
     }
 
+    /// <summary>Finds the stored value of a source at a location, given the result of <see cref="Open"/>.</summary>
+    private static ReadOnlyMemory<byte>? FindMember(
+        ValueSource source,
+        GrainRecord? record,
+        ReadOnlyMemory<byte>? stored
+    )
+    {
+        if (record is null)
+            return stored;
+        return source.Collection is null ? record.Find(source.Member) : null;
+    }
+
+    private string[] PrefixesOf(ValueSource source) =>
+        Incomplete.Contains(source) ? [source.Prefix, $"{source.Grain.Name}/"] : [source.Prefix];
+
+    private bool Includes(ValueSource source, ValueLocation location) =>
+        source.Includes(location)
+        || (location.Collection is null && location.Grain.Name == source.Grain.Name && Incomplete.Contains(source));
+
     private FeedValue Find(string key)
     {
         // The caller chooses the key, so the prefix is what keeps the caller from the data of other classes.
         if (
             sources is not [var source]
-            || !key.StartsWith(source.Prefix, StringComparison.Ordinal)
+            || !PrefixesOf(source).Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
             || transaction.State.FindBytes(key) is not { } stored
         )
             return default;
         GrainMeter.ChargeLoaded(stored.Length);
         if (Locate(key) is not { } location)
             return default;
-        var member = Open(location, stored) is { } record ? record.Find(source.Member) : stored;
-        return member is { } bytes ? Refuse(source, location) ?? _view.ToFeedCached(source, location, bytes) : default;
+        if (FindRefusal(source, location) is { } refusal)
+            return new(Bytes: null, refusal);
+        return FindMember(source, Open(location, stored), stored) is { } member
+            ? _view.ToFeedCached(source, location, member)
+            : default;
     }
 
-    /// <summary>Returns the problem of all values of a grain whose migration has failed; null for other grains.</summary>
-    private FeedValue? Refuse(ValueSource source, ValueLocation location) =>
+    /// <summary>
+    /// Returns the problem of all values of a grain whose migration has failed, also of the states that the migration
+    /// would add; null for other grains.
+    /// </summary>
+    private string? FindRefusal(ValueSource source, ValueLocation location) =>
         source.Grain.Version > 0
         && new MigrationStore(transaction.State, source.Grain).FindFailure(location.Grain.Key)
             is { Migration: > 0 } failure
-            ? new(
-                Bytes: null,
-                $"The grain's migration {failure.Migration} has failed. See 'pbft grains migration {source.Grain.Name}'."
-            )
+            ? $"The grain's migration {failure.Migration} has failed. See 'pbft grains migration {source.Grain.Name}'."
             : null;
 
     /// <summary>Charges for visiting a key, and parses the key. Returns null if no source includes it.</summary>
@@ -166,7 +198,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         var location = ValueLocation.Parse(key);
         foreach (var source in sources)
         {
-            if (source.Includes(location))
+            if (Includes(source, location))
                 return location;
         }
 
@@ -189,12 +221,18 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         for (var index = 0; index < sources.Length; index++)
         {
             var source = sources[index];
-            if (!source.Includes(location))
+            if (!Includes(source, location))
                 continue;
             writer.Write(index);
             writer.Flush();
             var room = MaxInlineBytes + Math.Min(0, PageBytes - page.Bytes.WrittenCount);
-            if ((record is null ? stored : record.Find(source.Member)) is not { } member)
+            if (stored is not null && FindRefusal(source, location) is { } refusal)
+            {
+                writer.Write(refusal);
+                continue;
+            }
+
+            if (FindMember(source, record, stored) is not { } member)
             {
                 writer.WriteNil();
                 continue;
@@ -203,7 +241,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
             // fail every page that includes the grain.
             var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
-            var value = Refuse(source, location) ?? (mayFit ? _view.ToFeed(source, location.Grain, member) : default);
+            var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
             if (value.Problem is not null)
                 writer.Write(value.Problem);
             else if (value.Bytes is { } bytes && bytes.Length <= room)
