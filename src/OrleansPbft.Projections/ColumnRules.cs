@@ -30,6 +30,32 @@ internal static class ColumnRules
         return null;
     }
 
+    /// <summary>Lists the properties whose columns keep a fixed number of decimal places. SQLite keeps all places.</summary>
+    public static (IProperty Property, int Scale)[] ListScales(DbContext database, IEntityType entity) =>
+        [
+            .. from property in entity.GetProperties()
+            let type = property.GetRelationalTypeMapping()
+            where database.Database.ProviderName != Sqlite && !property.IsShadowProperty()
+            where type.ClrType == typeof(decimal) && type.Converter is null && type.Precision is not null
+            select (property, Math.Max(0, type.Scale ?? 0)),
+        ];
+
+    /// <summary>Returns why a row must be refused although the database would take it; null if it need not be.</summary>
+    public static string? FindRounding((IProperty Property, int Scale)[] scales, ProjectedRow row)
+    {
+        foreach (var (property, scale) in scales)
+        {
+            if (
+                property.GetGetter().GetClrValue(row) is decimal number
+                && number.Scale > scale
+                && decimal.Round(number, scale) != number
+            )
+                return $"The database would round {property.Name} to {scale} decimal places. Widen the column, or round the number in the mapping.";
+        }
+
+        return null;
+    }
+
     private static string? FindViolation(string? provider, IProperty property, object? value) =>
         (provider, value) switch
         {

@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Metadata;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
@@ -21,6 +22,8 @@ internal sealed record MappedChange(
 /// <param name="map">Makes the row from a grain's key and a value of the codec's type.</param>
 internal abstract class Mapping(string source, Type rowType, Codec codec, Func<string, object?, ProjectedRow?> map)
 {
+    private (IProperty Property, int Scale)[] _scales = [];
+
     /// <summary>
     /// Names the data to copy: the grain type, a slash, and the stored name of the fields, state or collection.
     /// </summary>
@@ -28,13 +31,13 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
 
     public Type RowType => rowType;
 
-    /// <summary>Refuses a model with constraints across rows.</summary>
+    /// <summary>Reads the context's model, and refuses one with constraints across rows.</summary>
     /// <remarks>
     /// The rows are no snapshot: each has the value that its grain had when that row was read. So the rows can violate
     /// a constraint that the grains always keep.
     /// </remarks>
     /// <exception cref="InvalidOperationException">The model does not suit a projection.</exception>
-    public void Validate(DbContext database)
+    public void Prepare(DbContext database)
     {
         var entity = database.Model.FindEntityType(rowType)
             ?? throw new InvalidOperationException($"Add a DbSet<{rowType.Name}> to {database.GetType().Name}.");
@@ -56,6 +59,7 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             throw new InvalidOperationException(
                 $"{rowType.Name} has a unique index or key on {string.Join(", ", violable)}. Two rows can have the same value for a moment, even if two grains never have. Use an index that is not unique."
             );
+        _scales = ColumnRules.ListScales(database, entity);
     }
 
     /// <summary>Maps the last change of each value of this mapping's source, the newest first.</summary>
@@ -105,7 +109,10 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             return (null, value.Problem);
         try
         {
-            return (map(key, reader.ReadFeed(codec, value.Bytes)), null);
+            var row = map(key, reader.ReadFeed(codec, value.Bytes));
+            return row is not null && ColumnRules.FindRounding(_scales, row) is { } rounding
+                ? (null, rounding)
+                : (row, null);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {

@@ -129,8 +129,9 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <summary>Reports the projection's health, without asking the cluster or the database.</summary>
     /// <returns>
     /// The registration's failure status if the projection has a <see cref="Failure"/>, or lags by more than
-    /// <see cref="ProjectionBuilder.MaxLag"/>. Otherwise degraded during a fill, or while rows are set aside. The data
-    /// has <c>lagSeconds</c> and <c>refusedRows</c>.
+    /// <see cref="ProjectionBuilder.MaxLag"/>. Otherwise degraded during a fill, while rows are set aside, or while the
+    /// table of a removed mapping exists. The data has <c>lagSeconds</c>, <c>refusedRows</c> and <c>unmappedTables</c>,
+    /// an array of quoted names.
     /// </returns>
     /// <example>
     /// <code>
@@ -226,6 +227,9 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         }
 
         _followedCluster = connection.Cluster;
+        (stored, var unmapped) = await _store.TrackTablesAsync(stored, stop);
+        foreach (var advice in _monitor.SetUnmapped(unmapped))
+            _log.TableUnmapped(Name, advice);
         var reader = connection.CreateReader();
         reader.Seen = EventPosition.Parse(stored.Seen);
         try

@@ -29,4 +29,7 @@ internal static partial class ProjectionLog
         long count,
         string reason
     );
+
+    [LoggerMessage(4104, LogLevel.Warning, "The projection {Name} has left a table behind. {Advice}")]
+    public static partial void TableUnmapped(this ILogger log, string name, string advice);
 }

@@ -21,6 +21,7 @@ internal sealed class ProjectionMonitor : IDisposable
     private long? _currentAt; // a timestamp; null while the projection waits at the end of the feed
     private bool _isComplete;
     private long _refusedRows;
+    private string[] _unmapped = [];
 
     /// <param name="scope">The projection, by which a listener can tell the meters of one process apart.</param>
     public ProjectionMonitor(string name, object scope, TimeProvider time)
@@ -74,6 +75,17 @@ internal sealed class ProjectionMonitor : IDisposable
         }
     }
 
+    /// <summary>Notes the tables of removed mappings, and returns the advice for each that was not known.</summary>
+    public string[] SetUnmapped(List<string> tables)
+    {
+        lock (_gate)
+        {
+            string[] advice = [.. tables.Except(_unmapped).Select(AdviseOn)];
+            _unmapped = [.. tables];
+            return advice;
+        }
+    }
+
     /// <summary>Notes that the projection begins or stops waiting at the end of the feed.</summary>
     public void SetIdle(bool isIdle)
     {
@@ -86,22 +98,36 @@ internal sealed class ProjectionMonitor : IDisposable
 
     public HealthCheckResult Check(Exception? failure, TimeSpan maxLag, HealthStatus failureStatus)
     {
-        var (lag, refusedRows, isComplete) = Read();
-        var data = new Dictionary<string, object> { ["lagSeconds"] = lag.TotalSeconds, ["refusedRows"] = refusedRows };
+        var (lag, refusedRows, isComplete, unmapped) = Read();
+        var data = new Dictionary<string, object>
+        {
+            ["lagSeconds"] = lag.TotalSeconds,
+            ["refusedRows"] = refusedRows,
+            ["unmappedTables"] = unmapped,
+        };
         var (status, description) =
             failure is not null ? (failureStatus, $"The projection stands still: {failure.Message}")
             : lag > maxLag ? (failureStatus, $"The tables are {lag.TotalSeconds:F0} s behind the grains.")
             : !isComplete ? (HealthStatus.Degraded, "The projection is starting, or is filling its tables.")
             : refusedRows > 0 ? (HealthStatus.Degraded, $"Rows are set aside: {refusedRows}. See {nameof(RefusedRow)}.")
+            : unmapped is not [] ? (HealthStatus.Degraded, "The mapped tables follow the grains.")
             : (HealthStatus.Healthy, "The tables follow the grains.");
-        return new(status, description, failure, data);
+        return new(status, string.Join(' ', [description, .. unmapped.Select(AdviseOn)]), failure, data);
     }
 
     public void Dispose() => _meter.Dispose();
 
-    private (TimeSpan Lag, long RefusedRows, bool IsComplete) Read()
+    private static string AdviseOn(string table) =>
+        $"The table {table} no longer has a mapping, so its rows are out of date, and include deleted data. See 'pbft docs projections remove-a-mapping'. To remove the table, run: DROP TABLE {table};";
+
+    private (TimeSpan Lag, long RefusedRows, bool IsComplete, string[] Unmapped) Read()
     {
         lock (_gate)
-            return (_currentAt is { } since ? _time.GetElapsedTime(since) : TimeSpan.Zero, _refusedRows, _isComplete);
+            return (
+                _currentAt is { } since ? _time.GetElapsedTime(since) : TimeSpan.Zero,
+                _refusedRows,
+                _isComplete,
+                _unmapped
+            );
     }
 }

@@ -25,6 +25,12 @@ public sealed class ProjectionPosition
     /// <summary>Lists the grain data that is copied, each with its class of rows.</summary>
     public string Source { get; set; } = "";
 
+    /// <summary>
+    /// The quoted names of the tables that the projection has filled, one in each line. The table of a removed mapping
+    /// stays in this list, and is reported, until that table is dropped.
+    /// </summary>
+    public string Tables { get; set; } = "";
+
     /// <summary>The position after which the next changes are read.</summary>
     public string Position { get; set; } = "";
 

@@ -1,6 +1,8 @@
 using System.Data.Common;
 using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
+using Microsoft.EntityFrameworkCore.Infrastructure;
+using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.ReplicatedGrains;
 
@@ -25,6 +27,8 @@ internal sealed class ProjectionStore(
     // Up to this many rows that seem invalid are still tried, because the database's own verdict is certain.
     private const int MaxTriedSuspects = 4;
 
+    private string[] _tables = []; // of the mappings, quoted
+
     /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
     public async Task PrepareAsync(bool createsTables, CancellationToken stop)
     {
@@ -32,7 +36,14 @@ internal sealed class ProjectionStore(
         if (database.Model.FindEntityType(typeof(ProjectionPosition)) is null)
             throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {name}.");
         foreach (var mapping in mappings)
-            mapping.Validate(database);
+            mapping.Prepare(database);
+        var sql = database.GetService<ISqlGenerationHelper>();
+        _tables =
+        [
+            .. mappings
+                .SelectMany(mapping => database.Model.FindEntityType(mapping.RowType)!.GetTableMappings())
+                .Select(mapped => sql.DelimitIdentifier(mapped.Table.Name, mapped.Table.Schema)),
+        ];
         if (createsTables)
             await database.Database.EnsureCreatedAsync(stop);
     }
@@ -53,6 +64,26 @@ internal sealed class ProjectionStore(
         Action<ProjectionPosition> change,
         CancellationToken stop
     ) => CommitAsync(stored, change, static (_, _) => Task.CompletedTask, stop);
+
+    /// <summary>Brings <see cref="ProjectionPosition.Tables"/> up to date.</summary>
+    /// <returns>The position, and the tables that still exist although their mappings were removed.</returns>
+    public async Task<(ProjectionPosition Stored, List<string> Unmapped)> TrackTablesAsync(
+        ProjectionPosition stored,
+        CancellationToken stop
+    )
+    {
+        List<string> unmapped = [];
+        foreach (var table in stored.Tables.Split('\n', StringSplitOptions.RemoveEmptyEntries).Except(_tables))
+        {
+            if (await ExistsAsync(table, stop))
+                unmapped.Add(table);
+        }
+
+        var tables = string.Join('\n', _tables.Union(unmapped).Order(StringComparer.Ordinal));
+        if (tables != stored.Tables)
+            stored = await UpdateAsync(stored, next => next.Tables = tables, stop);
+        return (stored, unmapped);
+    }
 
     /// <summary>Applies changes or sets them aside, and advances the position.</summary>
     public async Task<ProjectionPosition> ApplyAsync(
@@ -131,6 +162,27 @@ internal sealed class ProjectionStore(
 
     /// <summary>PostgreSQL refuses U+0000 in text, and the record of a refusal must never be refused.</summary>
     private static string ToStorable(string text) => text.Replace('\0', '\uFFFD');
+
+    /// <summary>Queries a table, because each database has another catalog. Entity Framework would log the error.</summary>
+    private async Task<bool> ExistsAsync(string table, CancellationToken stop)
+    {
+        await using var database = await open(stop);
+        await database.Database.OpenConnectionAsync(stop);
+        await using var command = database.Database.GetDbConnection().CreateCommand();
+        command.CommandText = $"SELECT 1 FROM {table} WHERE 1 = 0";
+        try
+        {
+            await command.ExecuteScalarAsync(stop);
+            return true;
+        }
+        catch (DbException failure) when (!failure.IsTransient)
+        {
+            // Other errors, such as a missing permission, do not show that the table is gone. SQL Server has no SQLSTATE.
+            return failure is SqliteException sqlite
+                ? sqlite.SqliteErrorCode != 1
+                : failure.SqlState is not (null or "42P01" or "42S02");
+        }
+    }
 
     /// <summary>Writes rows in one transaction. If the database refuses that, finds the rows by bisection.</summary>
     /// <remarks>

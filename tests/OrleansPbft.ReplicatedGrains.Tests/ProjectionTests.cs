@@ -194,7 +194,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         {
             var projection = new ProjectionBuilder();
             projection.From<IProjectedGrain>().MapState<ProjectedState, TRow>("state", static (_, _) => null);
-            return Assert.Throws<InvalidOperationException>(() => projection.Mappings[0].Validate(database)).Message;
+            return Assert.Throws<InvalidOperationException>(() => projection.Mappings[0].Prepare(database)).Message;
         }
     }
 

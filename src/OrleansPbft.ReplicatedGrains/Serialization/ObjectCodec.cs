@@ -259,7 +259,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         // The feed has every member of the grain's class, so a default would stand for a value that the grain lacks.
         if (missing is not null && decoder.Use == ValueUse.Feed)
             throw new CodecException(
-                $"has no member '{missing}' in the grain's class. Correct that name in {TypeNames.Describe(Type)}, or remove the member. A [JsonPropertyName] in the grain's class replaces the name. "
+                $"has no member '{missing}' in the grain's class. An upgrade may have renamed or retired it. Correct that name in {TypeNames.Describe(Type)}, or remove the member. A [JsonPropertyName] in the grain's class replaces the name. "
                     + "If the member is new, and a constructor or an initializer of its class reads the time, a random value or the caller, call the grain, so that it stores the member."
             );
         var defaults = _defaults.Value;

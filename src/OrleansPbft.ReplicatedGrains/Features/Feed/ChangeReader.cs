@@ -29,7 +29,8 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
     private readonly Dictionary<(string Source, string Key), EventPosition> _fetchedAt = [];
 
     /// <summary>Reads the values, which are encoded for <see cref="ValueUse.Feed"/>.</summary>
-    public ValueReader Values { get; } = new(new ClientGrainFactory(client));
+    /// <remarks>The reader's types may be older and narrower than the grain's, and must not round a number.</remarks>
+    public ValueReader Values { get; } = new(new ClientGrainFactory(client), IsExact: true);
 
     /// <summary>
     /// The end of the feed at the last answer; null before the first answer. A page has the values of that moment, and
