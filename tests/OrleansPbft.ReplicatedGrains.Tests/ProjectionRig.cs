@@ -3,6 +3,8 @@ using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
 using Npgsql;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
@@ -27,6 +29,8 @@ internal sealed class ProjectionRig : IAsyncDisposable
     public IPbftClient Client { get; set; }
 
     public ManualTime Time { get; } = new();
+
+    public FakeLogCollector Log { get; } = new();
 
     public Func<KeyValuePair<string, int>, ItemRow> MapItem { get; set; } = ItemRow.Of;
 
@@ -62,22 +66,19 @@ internal sealed class ProjectionRig : IAsyncDisposable
         int version = 0,
         bool mapsItems = true,
         Func<IPbftClient>? connect = null,
-        IInterceptor? interceptor = null
+        IInterceptor? interceptor = null,
+        Action<ProjectionBuilder>? map = null
     )
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new FakeLoggerProvider(Log));
         builder.Services.AddSingleton<TimeProvider>(Time).AddHealthChecks().AddCheck<Projection<Stock>>("stock");
         builder.Services.AddProjection<Stock>(
             _ => Task.FromResult(connect?.Invoke() ?? Client),
             projection =>
             {
                 projection.Version = version;
-                var grains = projection.From<IProjectedGrain>();
-                grains.MapState(GrainFacet.DefaultState, static (string _, ProjectedState state) =>
-                    new StateRow { Label = state.Label }
-                );
-                if (mapsItems)
-                    grains.MapCollection("items", (string _, KeyValuePair<string, int> item) => MapItem(item));
+                (map ?? MapPantries)(projection);
             },
             options => _database!(interceptor is null ? options : options.AddInterceptors(interceptor))
         );
@@ -85,11 +86,27 @@ internal sealed class ProjectionRig : IAsyncDisposable
         _hosts.Add(host);
         await host.StartAsync(Cancelled);
         return host.Services.GetRequiredService<Projection<Stock>>();
+
+        void MapPantries(ProjectionBuilder projection)
+        {
+            var grains = projection.From<IProjectedGrain>();
+            grains.MapState(GrainFacet.DefaultState, static (string _, ProjectedState state) =>
+                new StateRow { Label = state.Label }
+            );
+            if (mapsItems)
+                grains.MapCollection("items", (string _, KeyValuePair<string, int> item) => MapItem(item));
+        }
     }
 
     /// <summary>Checks the health of the process that was started last.</summary>
-    public async Task<HealthStatus> CheckHealthAsync() =>
-        (await _hosts[^1].Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancelled)).Status;
+    public async Task<HealthStatus> CheckHealthAsync() => (await ReportHealthAsync()).Status;
+
+    /// <inheritdoc cref="CheckHealthAsync"/>
+    public async Task<HealthReportEntry> ReportHealthAsync()
+    {
+        var report = await _hosts[^1].Services.GetRequiredService<HealthCheckService>().CheckHealthAsync(Cancelled);
+        return report.Entries["stock"];
+    }
 
     /// <summary>Asserts that the tables soon have exactly the data of these grains.</summary>
     public async Task AssertCurrentAsync(Projection<Stock> projection, params string[] keys)
