@@ -30,7 +30,7 @@ internal static class ColumnRules
         return null;
     }
 
-    /// <summary>Lists the properties whose columns keep a fixed number of decimal places. SQLite keeps all places.</summary>
+    /// <summary>Lists the properties whose columns have fixed decimal places. SQLite keeps all places.</summary>
     public static (IProperty Property, int Scale)[] ListScales(DbContext database, IEntityType entity) =>
         [
             .. from property in entity.GetProperties()
@@ -40,7 +40,7 @@ internal static class ColumnRules
             select (property, Math.Max(0, type.Scale ?? 0)),
         ];
 
-    /// <summary>Returns why a row must be refused although the database would take it; null if it need not be.</summary>
+    /// <summary>Returns why the database would silently change a row; null if it would not.</summary>
     public static string? FindRounding((IProperty Property, int Scale)[] scales, ProjectedRow row)
     {
         foreach (var (property, scale) in scales)

@@ -163,7 +163,7 @@ internal sealed class ProjectionStore(
     /// <summary>PostgreSQL refuses U+0000 in text, and the record of a refusal must never be refused.</summary>
     private static string ToStorable(string text) => text.Replace('\0', '\uFFFD');
 
-    /// <summary>Queries a table, because each database has another catalog. Entity Framework would log the error.</summary>
+    /// <summary>Queries the table, because catalogs differ. Entity Framework would log the expected error.</summary>
     private async Task<bool> ExistsAsync(string table, CancellationToken stop)
     {
         await using var database = await open(stop);
@@ -177,7 +177,7 @@ internal sealed class ProjectionStore(
         }
         catch (DbException failure) when (!failure.IsTransient)
         {
-            // Other errors, such as a missing permission, do not show that the table is gone. SQL Server has no SQLSTATE.
+            // A missing permission does not show that the table is gone. SQL Server gives no SQLSTATE.
             return failure is SqliteException sqlite
                 ? sqlite.SqliteErrorCode != 1
                 : failure.SqlState is not (null or "42P01" or "42S02");

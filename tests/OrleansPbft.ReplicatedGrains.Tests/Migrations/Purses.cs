@@ -9,7 +9,7 @@ public interface IProjectedPurse : IReplicatedGrain, IGrainWithStringKey
     Task Weigh(double grams);
 }
 
-/// <summary>The versions of a purse that projections follow. Each later one is an upgrade of <see cref="First"/>.</summary>
+/// <summary>The versions of a projected purse. Each later one is an upgrade of <see cref="First"/>.</summary>
 /// <remarks>All have the same name, because a renamed class has another schema, which begins a fill.</remarks>
 internal static class Purses
 {
