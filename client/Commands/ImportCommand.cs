@@ -33,6 +33,7 @@ internal static class ImportCommand
         );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);
+        var inheritance = new InheritanceOptions(command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var (folder, source) = (parse.GetRequiredValue(output), parse.GetRequiredValue(lines));
@@ -49,8 +50,9 @@ internal static class ImportCommand
                 Import = source.FullName,
                 AllowsDefaults = parse.GetValue(allowsDefaults),
                 DefaultDomain = parse.GetValue(defaultDomain),
+                Inheritance = inheritance.Read(parse),
             };
-            var report = (await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled)).Report;
+            var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);
             var file = ClusterFile.Load(silo.PathOf(ConfigFolder.Cluster), allowsUnsigned: true);
             KeyFolder.Create(folder.FullName);
             var recovered = Path.Combine(folder.FullName, ConfigFolder.RecoveredState);
@@ -60,6 +62,7 @@ internal static class ImportCommand
                 FileSync.Flush(moved, recovered);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             ComputedDigest.Save(file, parse.GetValue(members)!);
+            string[] report = [.. result.Report, .. InheritanceOptions.Report(result.EarlierKeys ?? [], folder)];
             return CommandOutput.Done(
                 [
                     .. report,

@@ -278,7 +278,8 @@ internal static class KeysCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var sender = await context.ConnectAsync(parse, cancelled);
-            var found = FindEntry(await ReadAllAsync(ListOf(sender), cancelled), parse.GetRequiredValue(id), sender.Id);
+            var listed = await ReadAllAsync(ListOf(sender), isInherited: false, cancelled);
+            var found = FindEntry(listed, parse.GetRequiredValue(id), sender.Id);
             await ChangeAsync(context, parse, new RemoveClient(found.Client), cancelled);
             var json = new { found.Client, found.Name };
             return CommandOutput.Done([$"{found.Name} may no longer use the cluster"], json);
@@ -294,7 +295,9 @@ internal static class KeysCommand
     {
         if (ClientId.TryParse(idOrName, out var id))
             return all.Find(entry => entry.Client == $"{id}")
-                ?? throw new UsageException($"There is no client {id} on the list.");
+                ?? throw new UsageException(
+                    $"There is no client {id} on the list. To remove an inherited key, use 'members propose --remove-inherited-key'."
+                );
         return all.FindAll(entry => entry.Name == idOrName && entry.By == $"{sender}") switch
         {
             [] => throw new UsageException(
@@ -308,8 +311,18 @@ internal static class KeysCommand
     private static Command CreateList(CommandContext context) =>
         context.WithAction(new("list", "Show the clients that may use the cluster."), async (parse, cancelled) =>
         {
-            var clients = await ReadAllAsync(ListOf(await context.ConnectAsync(parse, cancelled)), cancelled);
-            return CommandOutput.Done(clients.Select(LineOf), new { clients });
+            var list = ListOf(await context.ConnectAsync(parse, cancelled));
+            var clients = await ReadAllAsync(list, isInherited: false, cancelled);
+            var inherited = await ReadAllAsync(list, isInherited: true, cancelled);
+            return CommandOutput.Done(
+                [
+                    .. clients.Select(LineOf),
+                    .. inherited.Select(static key =>
+                        $"{key.Client}  {key.Name}, inherited: only its stored work counts"
+                    ),
+                ],
+                new { clients, inherited = inherited.Select(static key => new { key.Client, key.Name }) }
+            );
 
             string LineOf(ListedEntry entry) =>
                 entry.MayChange
@@ -317,13 +330,17 @@ internal static class KeysCommand
                     : $"{entry.Client}  {entry.Name}, allowed by {clients.Find(other => other.Client == entry.By)?.Name}";
         });
 
-    private static async Task<List<ListedEntry>> ReadAllAsync(ClientListClient list, CancellationToken cancelled)
+    private static async Task<List<ListedEntry>> ReadAllAsync(
+        ClientListClient list,
+        bool isInherited,
+        CancellationToken cancelled
+    )
     {
         var all = new List<ListedEntry>();
         ListedEntry[] more;
         do
         {
-            more = await list.ListAsync(all.LastOrDefault()?.Client ?? "", cancelled);
+            more = await list.ListAsync(new(all.LastOrDefault()?.Client ?? "", isInherited), cancelled);
             all.AddRange(more);
         } while (more.Length > 0);
         return all;

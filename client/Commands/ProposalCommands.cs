@@ -49,6 +49,11 @@ internal static class ProposalCommands
             "name",
             "The name of such a client. Those that it has allowed go with it."
         );
+        var inherited = command.AddOption<string[]>(
+            "--remove-inherited-key",
+            "ids",
+            "Keys from before a recovery or an import, whose stored work is to lose its rights. Ids with commas."
+        );
         return new MemberOptions(context, command).WithProposal(
             (edit, parse) =>
             {
@@ -77,6 +82,8 @@ internal static class ProposalCommands
 
                 foreach (var client in KeysCommand.ClientsOf(parse, added))
                     edit.AddClient(client);
+                if (InheritanceOptions.IdsOf(parse, inherited) is [_, ..] ids)
+                    edit.Settings[Setting.RemovedInheritedKeys] = string.Join(',', ids);
             }
         );
     }

@@ -46,6 +46,7 @@ internal static class RecoverCommand
             "time",
             "Set the agreed time back to this one, such as 2030-01-31T12:00Z."
         );
+        var inheritance = new InheritanceOptions(command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var sources = new RecoverySources(
@@ -56,7 +57,7 @@ internal static class RecoverCommand
             );
             if (sources is { Backup: null, Journals: [] })
                 throw new UsageException("Give the data with --journal or --backup.");
-            var folder = parse.GetRequiredValue(output);
+            var (folder, keys) = (parse.GetRequiredValue(output), inheritance.Read(parse));
             KeyFolder.RequireEmpty(folder);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
@@ -75,7 +76,7 @@ internal static class RecoverCommand
                     .. report,
                     $"The agreed time changes from {state.Header.Timestamp.ToDateTimeOffset():u} to {time.ToDateTimeOffset():u}.",
                 ];
-            var (file, start) = Found(old, state, founders, time);
+            var (file, start, earlier) = Found(old, state, founders, time, keys, mayLackCalls: changed is not null);
             KeyFolder.Create(folder.FullName);
             BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
@@ -86,6 +87,7 @@ internal static class RecoverCommand
                 .. ListOutgoing(state, lost, context.Io.Time.GetUtcNow(), folder),
                 .. RevivedKeys.FindSettings(file.Founding, StateRecovery.ConfigurationAfter(state, old), old.Current),
                 .. changed is null ? [] : ListRevived(start, file.Founding.Access, changed, folder),
+                .. InheritanceOptions.Report(earlier, folder),
             ];
             return CommandOutput.Done(
                 [
@@ -170,7 +172,7 @@ internal static class RecoverCommand
         );
     }
 
-    private static List<string> SaveList(DirectoryInfo folder, string name, Func<TextWriter, List<string>> write)
+    internal static List<string> SaveList(DirectoryInfo folder, string name, Func<TextWriter, List<string>> write)
     {
         var path = Path.Combine(folder.FullName, name);
         using var file = PrivateFiles.Create(path);
@@ -243,13 +245,15 @@ internal static class RecoverCommand
 
     /// <summary>
     /// Creates the new cluster's founding document and initial state. That state has no client sessions and no ledger,
-    /// and its client list includes the new members' silos.
+    /// and its client list includes the new members' silos. The keys that this list loses may be inherited.
     /// </summary>
-    private static (ClusterFile File, StateSnapshot Start) Found(
+    private static (ClusterFile File, StateSnapshot Start, EarlierKey[] Earlier) Found(
         ClusterFile old,
         StateSnapshot state,
         MemberFile[] founders,
-        Instant time
+        Instant time,
+        KeyInheritance keys,
+        bool mayLackCalls
     )
     {
         var last = StateRecovery.ConfigurationAfter(state, old);
@@ -276,17 +280,16 @@ internal static class RecoverCommand
         var ledger = IndexOf(ILedger.TableName, state);
         var buffer = new StateBuffer(state.Without(0, ledger, state.Header.Tables.Length - 1));
         new SessionTable(last.Options).State.CommitTo(buffer.Tables[0]);
-        if (last.Access == AccessMode.Listed)
-        {
-            var register = new ClientRegister([]);
-            register.Restore(new(buffer.Tables[^2]));
-            register.SetPermanent(
-                FoundingOptions
-                    .Found(founders, last.Service, last.Options, clients, authority.Settings)
-                    .Founding.PermanentClients
-            );
-            register.State.CommitTo(buffer.Tables[^2]);
-        }
+        var register = last.Access == AccessMode.Listed ? ClientRegister.Open(new(buffer.Tables[^2])) : null;
+        var entries = register?.ReadAll() ?? [];
+        register?.SetPermanent(
+            FoundingOptions
+                .Found(founders, last.Service, last.Options, clients, authority.Settings)
+                .Founding.PermanentClients
+        );
+        var hasGrains = IndexOf(ExportedEntry.GrainsTable, state) >= 0;
+        var earlier = keys.Apply(hasGrains ? register : null, entries, mayLackRevocations: mayLackCalls);
+        register?.State.CommitTo(buffer.Tables[^2]);
 
         var start = buffer.TakeSnapshot(sequence, time, Digest.Zero, last.Options.RangeBytes);
         KeyValuePair<string, string>[] more =
@@ -302,7 +305,7 @@ internal static class RecoverCommand
                 ? last.Program
                 : last.Program.Clear(),
         ];
-        return (FoundingOptions.Found(founders, last.Service, last.Options, clients, more), start);
+        return (FoundingOptions.Found(founders, last.Service, last.Options, clients, more), start, earlier);
     }
 
     private sealed record Recovered(

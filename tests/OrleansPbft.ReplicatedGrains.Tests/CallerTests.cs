@@ -115,6 +115,32 @@ public sealed class CallerTests
         );
     }
 
+    [Theory]
+    [InlineData("nothing", AsServer)]
+    [InlineData("role", "web by web []")]
+    [InlineData("key", AsNobody)]
+    public void A_one_way_call_of_an_inherited_key_has_the_rights_that_are_left(string removed, string expected)
+    {
+        var list = new ClientRegister([(ExecutedGrains.Authority, "authority"), (_server.Client, "web")]);
+        var grains = new ExecutedGrains(typeof(CallerEchoGrain)) { Service = { ListedClients = list } };
+        grains.Call(GrainCall.SetRoles($"{_server.Client}", "web", ["admin"]));
+        grains.Call(ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Tell), "a"), _server.Client);
+        var earlier = list.ReadAll();
+        list.SetPermanent([(ExecutedGrains.Authority, "authority")]);
+        KeyInheritance.Default.Apply(list, earlier, mayLackRevocations: false);
+
+        if (removed == "role")
+            grains.Call(GrainCall.SetRoles($"{_server.Client}", "web", []));
+        else if (removed == "key")
+            list.RemoveInherited(_server.Client);
+        grains.Call(GrainCall.Remind);
+
+        Assert.Equal(
+            $"[\"{expected} from a\"]",
+            $"{grains.Call(ExecutedGrains.CallOf<CallerEchoGrain>(nameof(ICallerEchoGrain.Seen)))}"
+        );
+    }
+
     [Fact]
     public async Task A_reminder_and_a_callback_of_the_outbox_have_no_caller()
     {

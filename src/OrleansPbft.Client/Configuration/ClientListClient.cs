@@ -8,13 +8,13 @@ internal sealed class ClientListClient(IPbftClient client)
 {
     private readonly IPbftClient _service = client.For(IClientList.ServiceName);
 
-    /// <summary>Returns the next page of clients after an id. It is empty after the last client.</summary>
-    public async Task<ListedEntry[]> ListAsync(string after, CancellationToken cancellationToken) =>
-        Decode(await _service.QueryAsync([new ListClients(after).Encode()], cancellationToken));
+    /// <summary>Returns the next page of clients. It is empty after the last client.</summary>
+    public async Task<ListedEntry[]> ListAsync(ListClients page, CancellationToken cancellationToken) =>
+        Decode(await _service.QueryAsync([page.Encode()], cancellationToken));
 
     /// <summary>Gets a client's entry; null if it is not listed.</summary>
     public async Task<ListedEntry?> FindAsync(ClientId id, CancellationToken cancellationToken) =>
-        Array.Find(await ListAsync(after: $"{id}"[..^1], cancellationToken), entry => entry.Client == $"{id}");
+        Array.Find(await ListAsync(new(After: $"{id}"[..^1]), cancellationToken), entry => entry.Client == $"{id}");
 
     /// <summary>Lists a key that an authority has named, unless it is listed already or the cluster has no list.</summary>
     /// <inheritdoc cref="ChangeAsync"/>

@@ -47,4 +47,13 @@ internal interface IClientList
 
     /// <summary>True if the client may use the cluster. Any thread may ask.</summary>
     bool Allows(ClientId client);
+
+    /// <summary>
+    /// True for an <em>inherited key</em>: one that was listed before a recovery or an import, and has not been listed
+    /// since. The work that it has stored still counts, but it may not use the cluster. Any thread may ask.
+    /// </summary>
+    bool IsInherited(ClientId client);
+
+    /// <summary>Removes an inherited key for good. It does nothing with any other key.</summary>
+    void RemoveInherited(ClientId client);
 }

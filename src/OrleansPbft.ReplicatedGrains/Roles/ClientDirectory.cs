@@ -187,14 +187,14 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
 
     /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
     /// <param name="listed">The clients that may use the cluster; null if all may.</param>
-    /// <returns>Null if the client is no longer listed, or may no longer call for the user.</returns>
+    /// <returns>Null if the client is neither listed nor inherited, or may no longer call for the user.</returns>
     public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller, IClientList? listed)
     {
         if (caller is null || !ClientId.TryParse(caller.Client, out var client))
             return null;
         if (caller.Relay is not null)
             return FindStored(client) is { IsRelayed: true } ? (client, null) : null;
-        if (listed?.Allows(client) == false)
+        if (listed?.Allows(client) == false && !listed.IsInherited(client))
             return null;
         if (caller.User is null)
             return (client, null);

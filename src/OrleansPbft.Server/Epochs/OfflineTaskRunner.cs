@@ -72,13 +72,14 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             services.Create(ClusterOf(draft))
         );
         var progress = Path.Combine(directory, OfflineTask.ProgressFile);
-        var (state, report) = new StateImport(empty, provider, share =>
+        var import = new StateImport(empty, provider, share =>
         {
             using var line = new StreamWriter(
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }) { DefaultDomain = task.DefaultDomain }.Run(task.Import!, task.AllowsDefaults);
+        }) { DefaultDomain = task.DefaultDomain, Inheritance = task.Inheritance ?? KeyInheritance.Default };
+        var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(
                 ConfigurationChanges.Of([
@@ -91,7 +92,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         );
         BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
         file.Save(Path.Combine(directory, ConfigFolder.Cluster));
-        return new([], report, []);
+        return new([], report, []) { EarlierKeys = import.EarlierKeys };
     }
 
     private ClusterFile RequireServices(ClusterFile file) =>

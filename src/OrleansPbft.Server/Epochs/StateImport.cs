@@ -21,10 +21,16 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         StateSnapshot.Empty(empty.Initial.Header.Tables.Select(static table => table.Name), empty.Store.Storage)
     );
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
+    private readonly List<ListedEntry> _exportedKeys = [];
     private IGrainImport? _grains;
 
     /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
     public string? DefaultDomain { get; set; }
+
+    public KeyInheritance Inheritance { get; set; } = KeyInheritance.Default;
+
+    /// <summary>After <see cref="Run"/>, the keys that the lines list, and that the new cluster does not.</summary>
+    public EarlierKey[] EarlierKeys { get; private set; } = [];
 
     /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
@@ -79,6 +85,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
             );
         _grains?.EndChecking();
+        var inheritance = InheritKeys();
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
             throw new InvalidDataException(
@@ -100,6 +107,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                         $"The domain {lacking.Domain} lacks the role {lacking.Role}, so that role no longer counts for its names. To keep it, add it to --role-authority."
                     )
                     .Order(StringComparer.Ordinal),
+                .. inheritance,
                 .. missing.Select(static member => $"{member} It gets its default."),
                 .. skipped == 0
                     ? Array.Empty<string>()
@@ -117,6 +125,41 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         FormattableString.Invariant($"{number:N0} {noun}{(number == 1 ? "" : "s")}");
 
     private static bool IsOfGrains(ExportedEntry line) => line.Service == ExportedEntry.GrainsTable;
+
+    private static ListedEntry ReadListed(Row row) =>
+        ServiceJson.Decode<ListedEntry?>(row.Value.Span) is { } entry
+        && ClientId.TryParse(entry.Client, out var id)
+        && Encoding.UTF8.GetString(row.KeySpan).Split('/')[^1] == $"{id}"
+            ? new(
+                $"{id}",
+                Domain.IsRole(entry.Name) ? entry.Name : $"{id}",
+                By: ClientId.TryParse(entry.By, out var by) ? $"{by}" : ""
+            )
+            : throw new InvalidDataException("Its key must end with the id that its json has as \"client\".");
+
+    /// <returns>Lines for the report.</returns>
+    private string[] InheritKeys()
+    {
+        var table = empty.Services.ToList().FindIndex(static service => service is ClientRegister) + 1;
+        var list = table > 0 && _grains is not null ? ClientRegister.Open(new(_buffer.Tables[table])) : null;
+        // Without a list, nothing shows which of the named keys were removed. So only the founders can choose some.
+        var lacksList = list is not null && _exportedKeys is [];
+        var earlier = lacksList
+            ? Inheritance.Kept.Where(IsNamed).Select(static id => new ListedEntry(id, Name: id))
+            : _exportedKeys;
+        EarlierKeys = Inheritance.Apply(list, earlier, mayLackRevocations: false);
+        list?.State.CommitTo(_buffer.Tables[table]);
+        return lacksList && _grains!.Clients > 0
+            ?
+            [
+                $"The lines have no list of clients. So a key's subscriptions keep their rights only if the new cluster lists that key, or if you name it with --inherit-key. See {KeyInheritance.Manual}.",
+            ]
+            : [];
+
+        bool IsNamed(string id) =>
+            _stores[ExportedEntry.GrainsTable].Store.Find(Encoding.UTF8.GetBytes(ReportedRows.Clients + id))
+                is not null;
+    }
 
     private void Read(string path, int pass, Action<ExportedEntry> onLine)
     {
@@ -170,7 +213,10 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// </returns>
     private bool Write(ExportedEntry line)
     {
-        if (line.Service.Split('/')[0] is ILedger.ServiceName or IClientList.ServiceName)
+        var service = line.Service.Split('/')[0];
+        if (service == IClientList.ServiceName)
+            _exportedKeys.Add(ReadListed(line.Entry));
+        if (service is ILedger.ServiceName or IClientList.ServiceName)
             return false;
         if (!_stores.TryGetValue(line.Service, out var table))
             throw new InvalidDataException(

@@ -24,15 +24,19 @@ internal sealed record AllowClient(string Client, string Name, string? Consent =
 internal sealed record RemoveClient(string Client) : ClientCommand;
 
 /// <summary>A query for the next page of clients, by id. An empty id asks for the first page.</summary>
-internal sealed record ListClients(string After) : ClientCommand;
+/// <param name="Inherited">True to get the inherited keys, in place of the listed ones.</param>
+internal sealed record ListClients(
+    string After,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] bool Inherited = false
+) : ClientCommand;
 
-/// <summary>A client on the list.</summary>
+/// <summary>A client on the list, or an inherited key.</summary>
 /// <param name="MayChange">
 /// True for a permanent client. Such a client may change the list, and cannot be removed by a command.
 /// </param>
 /// <param name="By">
 /// The id of the permanent client that added this entry, and that alone may remove the entry. Empty for permanent
-/// clients.
+/// clients. An inherited key has the value that it had in the earlier cluster.
 /// </param>
 internal sealed record ListedEntry(string Client, string Name, bool MayChange = false, string By = "");
 
@@ -47,6 +51,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     private const int PageSize = 300;
 
+    // Precedes the id in the row of an inherited key. It sorts after the ids, which are the keys of all other rows.
+    private const string InheritedPrefix = "~inherited/";
+
     private readonly OrderedStore _store = new();
 
     // For each permanent client, how many other clients it has added to the list.
@@ -55,6 +62,9 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     // A thread-safe copy of the list. Maps each client to the permanent client that added it, or to the default id if
     // the client is permanent itself.
     private volatile ConcurrentDictionary<ClientId, ClientId> _allowed = [];
+
+    // A thread-safe copy of the inherited keys. No key is in both copies.
+    private volatile ConcurrentDictionary<ClientId, bool> _inherited = [];
 
     /// <summary>Starts with the permanent clients, which must be the same at all replicas.</summary>
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> permanent) => SetPermanent(permanent);
@@ -72,7 +82,21 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     /// <summary>False only in tests whose client ids have no keys.</summary>
     public bool RequiresConsent { get; init; } = true;
 
+    /// <summary>The rows of the listed clients.</summary>
+    public static KeyRange ListedRows => new([], Encoding.UTF8.GetBytes(InheritedPrefix));
+
+    /// <summary>Opens the table of a stored list, to read or change it outside a replica.</summary>
+    public static ClientRegister Open(StateTable table)
+    {
+        var register = new ClientRegister([]);
+        Invariant.Require(register.Restore(table), "the table is that of a list of clients");
+        return register;
+    }
+
     public void BeginRequest() => Steps = 0;
+
+    /// <summary>Reads the listed clients, and then the inherited keys.</summary>
+    public ListedEntry[] ReadAll() => [.. _store.Scan(KeyRange.All).Select(Read)];
 
     /// <summary>
     /// Replaces the permanent clients, and removes the clients that a departing permanent client had added.
@@ -101,6 +125,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         {
             Put(entry);
             _allowed[Parse(entry.Client)] = default;
+            RemoveInherited(Parse(entry.Client));
         }
 
         CountAllowed();
@@ -113,6 +138,28 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
         _allowed.TryGetValue(client, out var by) ? Find($"{(by == default ? client : by)}")!.Name : null;
 
     public bool Allows(ClientId client) => _allowed.ContainsKey(client);
+
+    public bool IsInherited(ClientId client) => _inherited.ContainsKey(client);
+
+    /// <summary>Replaces the inherited keys. Only the founders of a cluster do that.</summary>
+    public void SetInherited(IEnumerable<ListedEntry> entries)
+    {
+        foreach (var client in _inherited.Keys.Order())
+            RemoveInherited(client);
+        foreach (var entry in entries)
+        {
+            var client = Parse(entry.Client);
+            Invariant.Require(!Allows(client), "a listed key is not inherited, or its removal would not revoke it");
+            _store.Put(InheritedKeyOf(entry.Client), ServiceJson.Encode(entry with { MayChange = false }));
+            _inherited[client] = true;
+        }
+    }
+
+    public void RemoveInherited(ClientId client)
+    {
+        if (_inherited.TryRemove(client, out _))
+            _store.Delete(InheritedKeyOf($"{client}"));
+    }
 
     public void Apply(ReadOnlySpan<byte> operation, in OperationContext context, IBufferWriter<byte> result)
     {
@@ -138,10 +185,11 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
-        if (Decode(operation) is not ListClients { After: var after })
+        if (Decode(operation) is not ListClients(var after, var isInherited))
             throw new OperationRejectedException("Only listing is a query.");
         var entries = _store
-            .Scan(new(Encoding.UTF8.GetBytes(after), null))
+            .Scan(new(isInherited ? InheritedKeyOf(after) : Encoding.UTF8.GetBytes(after), null))
+            .TakeWhile(row => IsInherited(row) == isInherited)
             .Select(Read)
             .Where(entry => entry.Client != after)
             .Take(PageSize);
@@ -154,15 +202,22 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
             return false;
         _allowed = new(
             _store
-                .Scan(KeyRange.All)
+                .Scan(ListedRows)
                 .Select(Read)
                 .Select(static entry =>
                     KeyValuePair.Create(Parse(entry.Client), entry.MayChange ? default : Parse(entry.By))
                 )
         );
+        _inherited = new(
+            _store.Scan(new(InheritedKeyOf(""), null)).Select(row => KeyValuePair.Create(Parse(Read(row).Client), true))
+        );
         CountAllowed();
         return true;
     }
+
+    private static byte[] InheritedKeyOf(string client) => Encoding.UTF8.GetBytes(InheritedPrefix + client);
+
+    private static bool IsInherited(Row row) => row.KeySpan.StartsWith(InheritedKeyOf(""));
 
     // Allow and Remove write the result before they change the list. Writing the result may throw, and a failed
     // operation must leave the state unchanged.
@@ -189,11 +244,13 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
             return;
         _allowedCounts[client.By]++;
         _allowed[id] = Parse(client.By);
+        RemoveInherited(id); // so that removing the client also revokes its stored work
     }
 
     private void Remove(string client, string by, IBufferWriter<byte> result)
     {
-        var known = FindOwn(client, by);
+        // Only an id may select a row, because the rows of inherited keys also name who had allowed them.
+        var known = TryParse(client, out _) ? FindOwn(client, by) : null;
         WriteResult(known is null ? [] : [known], result);
         if (known is null)
             return;

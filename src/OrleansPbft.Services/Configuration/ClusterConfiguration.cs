@@ -50,6 +50,9 @@ internal sealed class ClusterConfiguration
         Options = ReadOptions();
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
+        RemovedInheritedKeys = Settings.ContainsKey(Setting.RemovedInheritedKeys)
+            ? IdsIn(Setting.RemovedInheritedKeys)
+            : [];
         Program = Named(Setting.Program);
         if (Settings.ContainsKey(Setting.RecoveredFrom))
         {
@@ -109,6 +112,12 @@ internal sealed class ClusterConfiguration
 
     /// <summary>Whether the cluster accepts all clients, or only the clients on its access list.</summary>
     public AccessMode Access => Clients.IsEmpty ? AccessMode.Open : AccessMode.Listed;
+
+    /// <summary>
+    /// The inherited keys that the latest such proposal has removed. The list of clients forgets them for good, so the
+    /// next such proposal replaces the setting.
+    /// </summary>
+    public ImmutableArray<ClientId> RemovedInheritedKeys { get; }
 
     /// <summary>The clients that alone may give clients names and roles. Empty if nobody can have roles.</summary>
     public RoleAuthorityList RoleAuthority { get; }
@@ -409,6 +418,19 @@ internal sealed class ClusterConfiguration
         Digest.TryParse(Text(name), out var digest) && digest.ToHex() == Text(name)
             ? digest
             : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
+
+    private ImmutableArray<ClientId> IdsIn(string name)
+    {
+        ImmutableArray<ClientId> ids =
+        [
+            .. Text(name).Split(',').Select(static text => ClientId.TryParse(text, out var id) ? id : default),
+        ];
+        Require(
+            string.Join(',', ids.Distinct().Order()) == Text(name),
+            $"{name} must have client ids in lower case, with commas, ascending."
+        );
+        return ids;
+    }
 
     private PublicKey KeyIn(string name) =>
         PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && key.IsValid()

@@ -87,8 +87,12 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             var name = command is ReadMember ? command.Member : Execute(command, context.Timestamp, out next);
             result.Write((Load(name) with { Time = context.Timestamp.Microseconds }).Encode());
             // The client list is updated last, because the rollback below restores only this service's own table.
-            if (next is not null)
-                clients?.SetPermanent(next.PermanentClients);
+            if (next is not null && clients is not null)
+            {
+                clients.SetPermanent(next.PermanentClients);
+                foreach (var key in next.RemovedInheritedKeys)
+                    clients.RemoveInherited(key);
+            }
         }
         catch (Exception failure)
         {
@@ -168,6 +172,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         var next = Check(current, propose.Changes);
         RequireNewKeys(next, propose.Proofs);
         RequireNewClients(next, propose.ClientProofs);
+        if (propose.Changes.Touches(Setting.RemovedInheritedKeys))
+            RequireInherited(next.RemovedInheritedKeys);
         var proposal = new ConfigurationProposal(propose.Id, propose.Changes, [member.Name], Ready: [], Round: null);
         return Update(record with { Proposals = record.Proposals + 1 }, proposal.BeginRound(current, now));
     }
@@ -365,6 +371,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         );
         Steps += Work.OfMemberSignature * claims.Length;
         ClientClaim.RequireProofs(claims, proofs);
+    }
+
+    /// <summary>Keeps the members from believing that they revoke a key which in fact stays listed.</summary>
+    private void RequireInherited(IEnumerable<ClientId> keys)
+    {
+        foreach (var key in keys)
+            Require(clients?.IsInherited(key) == true, $"{key} is no inherited key. 'pbft keys list' shows those.");
     }
 
     private void RequireAdmin(SigningInput statement, Member member, byte[] signature) =>

@@ -45,6 +45,7 @@ internal static class Setting
     public const string Members = "members";
     public const string Service = "service";
     public const string RoleAuthority = "roleAuthority";
+    public const string RemovedInheritedKeys = "removedInheritedKeys";
     public const string RecoveredFrom = "recovered:from";
     public const string RecoveredSequence = "recovered:sequence";
     public const string RecoveredState = "recovered:state";

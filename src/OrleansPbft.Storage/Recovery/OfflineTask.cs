@@ -1,6 +1,7 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
 
@@ -35,6 +36,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The domain of the imported names that show none.</summary>
     public string? DefaultDomain { get; init; }
 
+    /// <summary>The founders' decisions about the keys that the imported lines list.</summary>
+    public KeyInheritance? Inheritance { get; init; }
+
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
 
@@ -61,6 +65,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 
     /// <summary>After a recovery, the result of <see cref="RevivedKeys.FindChanged"/>.</summary>
     public string[]? LostRoleChanges { get; init; }
+
+    /// <summary>After an import, the result of <see cref="KeyInheritance.Apply"/>.</summary>
+    public EarlierKey[]? EarlierKeys { get; init; }
 
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)

@@ -59,7 +59,7 @@ internal static class RevivedKeys
                 );
         }
 
-        foreach (var row in clients?.Scan(KeyRange.All) ?? [])
+        foreach (var row in clients?.Scan(ClientRegister.ListedRows) ?? [])
             Add("listed", row.Value.Span);
         if (count > 0)
             report.Add(

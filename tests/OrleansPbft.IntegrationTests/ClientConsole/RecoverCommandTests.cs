@@ -1,5 +1,7 @@
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Core;
+using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
@@ -135,11 +137,64 @@ public sealed class RecoverCommandTests : IDisposable
         Assert.Equal(founded.Current.Options.MaxBatchSize, recovered.Current.Options.MaxBatchSize);
     }
 
-    private void WriteBackup(int ledgerMiB, string authority = "")
+    [Fact]
+    public async Task A_backup_alone_passes_on_only_the_keys_that_the_founders_name()
     {
-        var file = TestMembers.Found(options: new() { Cluster = new(4), LedgerMiB = ledgerMiB }, authority: authority);
+        WriteBackup(ledgerMiB: 0, hasListAndGrains: true);
+        var silos = Array.ConvertAll(TestMembers.Founders, static name => TestMembers.Key($"{name}/client").ClientId);
+        string[] common = ["--reset-time", "2020-01-31T12:00Z", "--leave-out-key", $"{silos[2]}"];
+
+        var run = await RecoverAsync("first", [.. common, "--inherit-key", $"{silos[0]},{silos[1]}"]);
+        await RecoverAsync("same", [.. common, "--inherit-key", $"{silos[1]}", "--inherit-key", $"{silos[0]}"]);
+        await RecoverAsync("other", [.. common, "--inherit-key", $"{silos[0]}"]);
+
+        Assert.Equal("", run.Errors);
+        Assert.Matches(
+            $@"(?s)Inherited: .*\(2 in all.*{silos[0]}  a.*you have left out.*{silos[2]}  c.*may have been lost.*{silos[3]}  d",
+            run.Output
+        );
+        Assert.Equal(4, File.ReadLines(PathOf("first/inherited.jsonl")).Count());
+        Assert.DoesNotContain($"{silos[0]}", File.ReadAllText(PathOf("first/revived.jsonl")), StringComparison.Ordinal);
+        using var start = BackupFile.Open(PathOf($"first/{ConfigFolder.RecoveredState}"), isCertified: false);
+        var list = ClientRegister.Open(start.CopyTo(new MemoryStateStorage()).OpenTables()[^2]);
+        Assert.Equal(silos[..2], silos.Where(list.IsInherited));
+        Assert.DoesNotContain(silos, list.Allows);
+        Assert.Equal(start.Cluster.Id, IdIn("same"));
+        Assert.NotEqual(start.Cluster.Id, IdIn("other"));
+
+        ClusterId IdIn(string folder) =>
+            ClusterFile.Load(PathOf($"{folder}/{ConfigFolder.Cluster}"), allowsUnsigned: true).Id;
+    }
+
+    [Theory]
+    [InlineData("alice", "--inherit-key takes ids")]
+    [InlineData("00000000000000000000000000000007", "the earlier one did not")]
+    public async Task A_wrong_key_creates_no_cluster(string key, string reason)
+    {
+        WriteBackup(ledgerMiB: 0, hasListAndGrains: true);
+
+        var run = await RecoverAsync("new", "--reset-time", "2020-01-31T12:00Z", "--inherit-key", key);
+
+        Assert.Contains(reason, run.Errors, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(PathOf("new")));
+    }
+
+    private void WriteBackup(int ledgerMiB, string authority = "", bool hasListAndGrains = false)
+    {
+        var file = TestMembers.Found(
+            options: new() { Cluster = new(4), LedgerMiB = ledgerMiB },
+            service: hasListAndGrains ? "Grains" : nameof(KeyValueStore),
+            isListed: hasListAndGrains,
+            authority: authority
+        );
         var (current, time) = (file.Current, new DateTimeOffset(3000, 1, 1, 0, 0, 0, TimeSpan.Zero));
-        IReplicatedService[] services = [new KeyValueStore()];
+        IReplicatedService[] services = hasListAndGrains
+            ?
+            [
+                new ReplicatedGrainService(new GrainClasses([], new ServiceCollection().BuildServiceProvider())),
+                new ClientRegister(current.PermanentClients),
+            ]
+            : [new KeyValueStore()];
         if (ledgerMiB > 0)
             services = [.. services, new LedgerService(current.Options, current.AllServices.Split(','), services, [])];
         var empty = new ReplicatedState(

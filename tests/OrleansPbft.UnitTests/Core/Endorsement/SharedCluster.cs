@@ -134,6 +134,11 @@ internal sealed class SharedCluster
 
         public bool Allows(ClientId client) => true;
 
+        public bool IsInherited(ClientId client) => false;
+
+        public void RemoveInherited(ClientId client) =>
+            throw new NotSupportedException("This cluster has no configuration.");
+
         public override bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual("poll"u8);
 
         protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) => [];

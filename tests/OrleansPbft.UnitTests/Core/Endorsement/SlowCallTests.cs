@@ -273,6 +273,11 @@ public sealed class SlowCallTests(ITestOutputHelper output)
 
         public bool Allows(ClientId client) => true;
 
+        public bool IsInherited(ClientId client) => false;
+
+        public void RemoveInherited(ClientId client) =>
+            throw new NotSupportedException("This cluster has no configuration.");
+
         protected override byte[] Query(StateTable table, ReadOnlySpan<byte> operation) =>
             operation.SequenceEqual("differ"u8) ? [noise] : [];
     }
