@@ -78,7 +78,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }) { DefaultDomain = task.DefaultDomain, AllowsRemovals = task.AllowsRemovals };
+        }) { DefaultDomain = task.DefaultDomain, AllowsRemovals = task.AllowsRemovals, Inheritance = task.Inheritance ?? KeyInheritance.Default };
         var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(
@@ -95,7 +95,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         );
         BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
         file.Save(Path.Combine(directory, ConfigFolder.Cluster));
-        return new([], report, []);
+        return new([], report, []) { EarlierKeys = import.EarlierKeys };
     }
 
     private ClusterFile RequireServices(ClusterFile file) =>

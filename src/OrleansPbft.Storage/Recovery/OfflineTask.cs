@@ -39,6 +39,9 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The domain of the imported names that show none.</summary>
     public string? DefaultDomain { get; init; }
 
+    /// <summary>The founders' decisions about the keys that the imported lines list.</summary>
+    public KeyInheritance? Inheritance { get; init; }
+
     /// <summary>True to read no data, and only report the program of the services that the executable selects.</summary>
     public bool OnlyIdentifies { get; init; }
 
@@ -68,6 +71,9 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
 
     /// <summary>After the check of a build, what that build removes.</summary>
     public Removal[]? Removals { get; init; }
+
+    /// <summary>After an import, the result of <see cref="KeyInheritance.Apply"/>.</summary>
+    public EarlierKey[]? EarlierKeys { get; init; }
 
     /// <summary>Reads the answer; null if there is none.</summary>
     public static OfflineResult? Load(string directory)
