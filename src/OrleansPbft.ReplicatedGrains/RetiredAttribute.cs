@@ -34,10 +34,10 @@ public sealed class RetiredStateAttribute(string name) : Attribute
 }
 
 /// <summary>
-/// Allows an upgrade even though the new version cannot deserialize the published events or stream items with this
-/// name that the replicas still keep for subscribers.
+/// Gives up the events or stream items of one class that the grain has published. Subscribers outside skip them, and a
+/// replicated subscriber gets an error for each item that still waits. Publishing that class fails.
 /// </summary>
-/// <param name="name">The <see cref="GrainEvent.Name"/> of events that the grain has published.</param>
+/// <param name="name">The <see cref="GrainEvent.Name"/> of the events, or the alias or full name of their class.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]
 public sealed class RetiredEventAttribute(string name) : Attribute
 {

@@ -4,7 +4,10 @@ namespace OrleansPbft.Services;
 
 /// <summary>What an upgrade to this build would do to a state.</summary>
 /// <param name="Losses">A sentence for each kind of data that the build cannot read. Each forbids the upgrade.</param>
-/// <param name="Work">A sentence for each migration and each fill of an index that the upgrade begins.</param>
+/// <param name="Work">
+/// A sentence for each migration and each fill of an index that the upgrade begins, and for each change that endangers
+/// work under way.
+/// </param>
 internal sealed record UpgradePreview(string[] Losses, Removal[] Removals, string[] Work);
 
 /// <summary>A service whose new build can remove stored data on purpose.</summary>

@@ -120,6 +120,13 @@ public sealed partial class SchemaTests
 
     public sealed record Charge([property: Id(0)] long Fee, [property: Id(1)] long Cents);
 
+    public sealed record Stamped([property: Id(0)] long Fee, [property: Id(1)] long Cents)
+    {
+        public Guid Reference { get; init; } = Guid.NewGuid();
+    }
+
+    public sealed record Unstamped([property: Id(0)] long Fee, [property: Id(1)] long Cents, Guid? Reference = null);
+
     public sealed record SwappedIds([property: Id(1)] long Fee, [property: Id(0)] long Cents);
 
     public sealed record SwappedNames(
@@ -265,6 +272,38 @@ public sealed partial class SchemaTests
         where T : class
     {
         public Task<int> Count() => Task.FromResult(Version);
+    }
+
+    public static class Unsorted
+    {
+        public interface IPigeonhole : IReplicatedGrain, IGrainWithStringKey
+        {
+            [OneWay]
+            Task Post(Charge letter);
+        }
+
+        public sealed class Pigeonhole : ReplicatedGrain, IPigeonhole
+        {
+            public Charge? Last { get; private set; }
+
+            public Task Post(Charge letter) => Task.FromResult(Last = letter);
+        }
+    }
+
+    public static class Sorted
+    {
+        public interface IPigeonhole : IReplicatedGrain, IGrainWithStringKey
+        {
+            [OneWay]
+            Task Post(Stamped letter);
+        }
+
+        public sealed class Pigeonhole : ReplicatedGrain, IPigeonhole
+        {
+            public Stamped? Last { get; private set; }
+
+            public Task Post(Stamped letter) => Task.FromResult(Last = letter);
+        }
     }
 
     public static class First

@@ -327,6 +327,52 @@ public sealed partial class SchemaTests : IDisposable
         static string Rename(string text) => text.Replace("+Charge", "+SwappedIds", StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(nameof(IMessageGrain.Announce))]
+    [InlineData(nameof(IMessageGrain.Stream))]
+    [InlineData(nameof(IMessageGrain.Listen))]
+    [InlineData(nameof(IMessageGrain.Inquire))]
+    [InlineData(nameof(IMessageGrain.Order))]
+    public void A_message_gets_no_member_with_a_computed_default(string method)
+    {
+        var old = new ReplicatedGrainTester(ServicesFor(new Charge(3, 500)), typeof(MessageGrain<Charge>));
+        old.Run(new("MessageGrain", "a", method, []), isReadOnly: false);
+
+        AssertRefused("reference is new and has a computed default.*a constant default", () => Change(typeof(Stamped)));
+        Change(typeof(Unstamped));
+
+        void Change(Type type) =>
+            new ReplicatedGrainTester(typeof(MessageGrain<>).MakeGenericType(type)).Import(
+                old.Export()
+                    .Replace("+Charge", $"+{type.Name}", StringComparison.Ordinal)
+                    .Replace("<Charge>", $"<{type.Name}>", StringComparison.Ordinal)
+            );
+    }
+
+    [Theory]
+    [InlineData(typeof(Unsorted.Pigeonhole), typeof(Sorted.Pigeonhole), "call Post.letter..reference is new")]
+    [InlineData(typeof(Diary<Charge>), typeof(Diary<Stamped>), "\\$events.reference is new")]
+    public void Neither_does_a_one_way_argument_that_a_state_shares_nor_a_journal(Type first, Type next, string problem)
+    {
+        new ReplicatedGrainTester(first).CheckSchema(_file);
+
+        AssertRefused(problem, () => new ReplicatedGrainTester(next).CheckSchema(_file));
+    }
+
+    [Fact]
+    public void A_computed_default_that_a_state_has_got_earlier_does_not_keep_its_class_out_of_messages()
+    {
+        var tester = new ReplicatedGrainTester(typeof(Sorted.Pigeonhole));
+        tester.CheckSchema(_file);
+        var earlier = File.ReadAllText(_file)
+            .Replace("type=guid", "type=guid default=computed", StringComparison.Ordinal);
+        File.WriteAllText(_file, earlier);
+
+        tester.CheckSchema(_file);
+
+        Assert.Contains("member reference type=guid default=computed", File.ReadAllText(_file));
+    }
+
     [Fact]
     public async Task The_states_parameters_and_kept_results_of_a_grain_keep_their_places()
     {

@@ -120,9 +120,7 @@ internal sealed record ChangePage(byte[] Values, EventPosition Position, bool Is
 internal sealed record ScanPage(byte[] Values, string? Next);
 
 /// <summary>An event that a grain has published.</summary>
-/// <param name="Namespace">
-/// The namespace of the event's class. Null if the name is an alias, or the class has no namespace.
-/// </param>
+/// <param name="Namespace">The namespace in the alias of the event's class, or else of that class; null for none.</param>
 internal sealed record GrainEventDocument(
     EventPosition Position,
     DateTimeOffset Time,

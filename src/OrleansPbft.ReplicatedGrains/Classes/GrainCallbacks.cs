@@ -46,17 +46,24 @@ internal sealed class GrainCallbacks(Type grain)
             _ => null,
         };
 
-    /// <summary>The <see cref="IAsyncObserver{T}"/> interfaces of the class.</summary>
+    /// <summary>The <see cref="IAsyncObserver{T}"/> interfaces of the class, sorted by name.</summary>
     public Type[] Observers =>
-        Array.FindAll(grain.GetInterfaces(), static contract =>
-            contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
-        );
+        field ??= [
+            .. grain
+                .GetInterfaces()
+                .Where(static contract =>
+                    contract.IsGenericType && contract.GetGenericTypeDefinition() == typeof(IAsyncObserver<>)
+                )
+                .OrderBy(static contract => $"{contract}", StringComparer.Ordinal),
+        ];
 
     /// <summary>Finds the one of the <see cref="Observers"/> that gets an item; null if there is none.</summary>
-    public Type? ObserverFor(string itemType) =>
+    /// <inheritdoc cref="GrainClass.FindRetiredEvent" path="/param"/>
+    public Type? ObserverFor(string name, string fullName = "") =>
         Observers is [var only]
             ? only
-            : Array.Find(Observers, contract => TypeNames.Describe(contract.GenericTypeArguments[0]) == itemType);
+            : Array.Find(Observers, one => TypeNames.AreSame(KnownTypes.NameOf(one.GenericTypeArguments[0]), fullName))
+                ?? Array.Find(Observers, one => TypeNames.DescribeByAlias(one.GenericTypeArguments[0]) == name);
 
     public static Task Invoke(MethodInfo method, ReplicatedGrain instance, params object?[] arguments) =>
         (Task)method.Invoke(instance, BindingFlags.DoNotWrapExceptions, binder: null, arguments, culture: null)!;

@@ -267,7 +267,11 @@ internal sealed class GrainClass
     public bool AllowsSubscriber(GrainClass subscriber) =>
         _subscribers is not null && AccessRule.IsAmong(subscriber.Type, _subscribers.Subscribers);
 
-    public bool RetiresEvent(string name) => RetiredEvents.Contains(name);
+    /// <summary>Finds the one of the <see cref="RetiredEvents"/> that names a class; null if there is none.</summary>
+    /// <param name="name">The class's <see cref="TypeNames.DescribeByAlias"/>.</param>
+    /// <param name="fullName">Its <see cref="KnownTypes.NameOf"/>.</param>
+    public string? FindRetiredEvent(string name, string fullName) =>
+        Array.Find(RetiredEvents, retired => retired == name || TypeNames.AreSame(retired, fullName));
 
     /// <param name="key">The grain's key; null for all grains.</param>
     /// <param name="reader">See <see cref="GrainTransaction.DescribeReader"/>.</param>

@@ -77,7 +77,8 @@ internal sealed class KnownTypes(GrainClass grain)
         name.Contains("<>", StringComparison.Ordinal) ? null
         : name.EndsWith(']')
             ? Type.GetType(name, assemblyResolver: null, (_, part, _) => FindPlain(part)) ?? FindPlain(name)
-        : FindPlain(name);
+        : FindPlain(name) is { } type && TypeNames.AreSame(NameOf(type), name) ? type
+        : null; // another alias is another name, as it is for subscribers and handlers
 
     /// <summary>Searches for an alias only if it must, because that loads all types of the application.</summary>
     private Type? FindPlain(string name)
@@ -87,6 +88,6 @@ internal sealed class KnownTypes(GrainClass grain)
             .FirstOrDefault(static type => type is not null);
         return named is not null && TypeNames.AliasOf(named) is null
             ? named
-            : OfApplication.FirstOrDefault(type => TypeNames.AliasOf(type) == name) ?? named;
+            : OfApplication.FirstOrDefault(type => TypeNames.AreSame(TypeNames.AliasOf(type), name)) ?? named;
     }
 }

@@ -45,6 +45,7 @@ internal enum SchemaKind
     Event,
     Result,
     Tuple,
+    Subscription,
     Retired,
     RetiredEvent,
     Migration,

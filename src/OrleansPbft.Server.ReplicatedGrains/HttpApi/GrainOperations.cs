@@ -137,7 +137,7 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
                 .. types.Select(type =>
                     AddEvent(
                         union + TypeNames.Describe(type),
-                        GrainEvent.NameOf(type),
+                        TypeNames.DescribeByAlias(type),
                         ValueOf(grain.Codecs.Of(type), declared: null)
                     )
                 ),

@@ -34,16 +34,26 @@ internal sealed class EventFeature : CallFeature
             default,
             default,
             publisher.Path.Key,
-            GrainEvent.NameOf(type),
+            TypeNames.DescribeByAlias(type),
             data,
-            GrainEvent.NamespaceOf(type)
+            TypeNames.NamespaceOf(type)
         )
         {
             Class = KnownTypes.NameIfGeneric(type),
         };
+        RequireNotRetired(publisher.Class, published);
         var position = Append(publisher.Transaction, publisher.Path.Name, published);
         publisher.HasPublished = true;
         publisher.GetComponent<IEventRecorder>()?.OnPublished(published, position);
+    }
+
+    /// <exception cref="OperationRejectedException">The publisher retires the event, so no subscriber would get it.</exception>
+    public static void RequireNotRetired(GrainClass publisher, StoredEvent published)
+    {
+        if (published.FindRetirement(publisher) is { } name)
+            throw new OperationRejectedException(
+                $"{publisher.Type.Name} has [RetiredEvent(\"{name}\")], so it cannot publish {published.Name}. Publish a class with another name. See 'pbft docs grain-changes events-and-waiting-work'."
+            );
     }
 
     /// <summary>
@@ -78,7 +88,9 @@ internal sealed class EventFeature : CallFeature
             var page = log.Read(
                 key,
                 call.Argument<EventPosition?>(2),
-                call.Transaction.Call!.Runner.Options.MaxResultDataBytes
+                call.Transaction.Call!.Runner.Options.MaxResultDataBytes,
+                published =>
+                    published.FindRetirement(call.Transaction.Classes.Find(published.Publisher ?? name)) is not null
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
         }
@@ -149,9 +161,9 @@ internal sealed class EventFeature : CallFeature
         if (published.Publisher is not null && !check.State.Contains(grain.SchemaKey))
             return $"A removed grain type {grain.Name} has published stream items that are still kept, and the readers of this class could read them. Give it another name.";
         check.Retired.Grain = new(grain.Name, published.Key);
-        if (grain.RetiresEvent(published.Name))
+        if (published.FindRetirement(grain) is { } retired)
         {
-            check.Retired.Add(RetiredValues.Events, published.Name, count: 1);
+            check.Retired.Add(RetiredValues.Events, retired, count: 1);
             return null;
         }
 
@@ -179,7 +191,7 @@ internal sealed class EventFeature : CallFeature
         }
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}.";
+            return $"{failure.Message} Keep its members, or name them in [Retired] on that class. To give up these {kind}s, put {retire}, and publish a class with another name.";
         }
     }
 }

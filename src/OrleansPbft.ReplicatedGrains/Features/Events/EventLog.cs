@@ -197,20 +197,32 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
     /// <param name="maxResultBytes">The limit of the page as JSON. Only a page of one event may exceed it.</param>
-    public EventPage Read(string? key, EventPosition? after, int maxResultBytes = int.MaxValue)
+    /// <param name="isSkipped">Selects events to leave out. They count as read, so a page may be empty and have more.</param>
+    public EventPage Read(
+        string? key,
+        EventPosition? after,
+        int maxResultBytes = int.MaxValue,
+        Func<StoredEvent, bool>? isSkipped = null
+    )
     {
         if (after is { } position && FindRefusal(key, position) is { } refusal)
             return refusal;
         List<GrainEventDocument> events = [];
-        var room = Math.Min(MaxPageBytes, maxResultBytes - PageOverheadBytes);
+        var (room, count, last) = (
+            Math.Min(MaxPageBytes, maxResultBytes - PageOverheadBytes),
+            0,
+            default(EventPosition)
+        );
         foreach (var published in AsVisible(key is null ? After(after ?? default) : After(key, after ?? default)))
         {
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
             var document = published.ToDocument();
             room -= document.GetMaxJsonBytes();
-            if (events is [.., var last] && (room < 0 || events.Count == MaxPageEvents))
-                return new(events, last.Position, HasMore: true, IsExpired: false);
-            events.Add(document);
+            if (count > 0 && (room < 0 || count == MaxPageEvents))
+                return new(events, last, HasMore: true, IsExpired: false);
+            (count, last) = (count + 1, published.Position);
+            if (isSkipped?.Invoke(published) != true)
+                events.Add(document);
         }
 
         return new(events, LatestOf(key), HasMore: false, IsExpired: false);

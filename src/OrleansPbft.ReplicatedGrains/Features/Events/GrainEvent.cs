@@ -23,7 +23,8 @@ public sealed class GrainEvent
     /// <summary>The key of the publishing grain, as text.</summary>
     public string Key => _event.Key;
 
-    /// <summary>The <c>[Alias]</c> of the event's class, or else the name of that class.</summary>
+    /// <summary>The name of the event's class without its namespace, such as <c>Paid</c>.</summary>
+    /// <remarks>An <c>[Alias]</c> stands for the full name, so <c>[Alias("Bank.Paid")]</c> also gives <c>Paid</c>.</remarks>
     public string Name => _event.Name;
 
     /// <summary>The event as JSON, with the names that its members had when it was published.</summary>
@@ -52,22 +53,10 @@ public sealed class GrainEvent
     /// <returns>The position, key, name and data, separated by spaces.</returns>
     public override string ToString() => $"{Position} {Key} {Name} {Data}";
 
-    internal static string NameOf(Type type) => TypeNames.AliasOf(type) ?? TypeNames.Describe(type);
-
-    internal static string? NamespaceOf(Type type) =>
-        TypeNames.AliasOf(type) is not null ? null
-        : type.DeclaringType is { } outer ? outer.FullName
-        : type.Namespace;
-
-    /// <summary>As in a schema, a class and its successor match if the alias of one is the full name of the other.</summary>
-    internal static bool IsOf(Type type, string name, string? @namespace)
-    {
-        if (NameOf(type) == name && NamespaceOf(type) == @namespace)
-            return true;
-        return TypeNames.AliasOf(type) is { } alias
-            ? alias == $"{@namespace}.{name}" || alias == $"{@namespace}+{name}"
-            : @namespace is null && type.FullName == name;
-    }
+    /// <remarks>An imported history may have a whole alias as the name.</remarks>
+    internal static bool IsOf(Type type, string name, string? @namespace) =>
+        (TypeNames.DescribeByAlias(type) == name && TypeNames.NamespaceOf(type) == @namespace)
+        || (@namespace is null && (TypeNames.AliasOf(type) ?? type.FullName) == name);
 
     /// <summary>Reads the value of an event or a stream item.</summary>
     internal object? Read(Codec codec)

@@ -37,6 +37,10 @@ internal sealed record StoredEvent(
     /// <summary>Returns null if the class is gone, or is anonymous.</summary>
     public Type? FindType(KnownTypes known) => Class is null ? known.Find(Name, Namespace) : known.Find(Class);
 
+    /// <inheritdoc cref="GrainClass.FindRetiredEvent" path="/summary"/>
+    public string? FindRetirement(GrainClass? publisher) =>
+        publisher?.RetiredEvents is [_, ..] ? publisher.FindRetiredEvent(Name, Class ?? $"{Namespace}.{Name}") : null;
+
     /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
     public GrainEventDocument ToDocument()
     {

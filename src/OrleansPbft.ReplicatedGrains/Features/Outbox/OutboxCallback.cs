@@ -50,15 +50,13 @@ internal sealed record OutboxCallback(
     {
         var grain = instance.Activation;
         var (method, codec) = OutboxStore.CallbackOf(grain.Class, Name);
-        var first = Answers.FirstOrDefault();
-        var answer = first is { Error: null }
-            ? grain.Transaction.Reader.ReadPayload(codec, first.Value, "The answer")
-            : null;
+        var (first, answer) = Answers is [var stored, ..] ? stored.Read(grain.Transaction.Reader, codec) : default;
+        var status = first?.Status ?? Status;
         string[] members = [.. Answers.Select(static reply => reply.Member)];
         return GrainCallbacks.Invoke(
             method,
             instance,
-            Activator.CreateInstance(method.GetParameters()[0].ParameterType, Id, Status, answer, first?.Error, members)
+            Activator.CreateInstance(method.GetParameters()[0].ParameterType, Id, status, answer, first?.Error, members)
         );
     }
 }

@@ -19,7 +19,10 @@ internal sealed class OutboxFeature : CallFeature
     {
         var codec = OutboxStore.CallbackOf(grain, callback).Answer;
         foreach (var answer in answers.Where(static answer => answer.Error is null))
-            check.Reader.ReadPayload(codec, answer.Value, "its answer");
+        {
+            if (answer.Read(check.Reader, codec).Answer.Error is { } error)
+                check.Work.Add($"{check.Retired.Grain}.{callback} cannot use the answer of {answer.Member}. {error}");
+        }
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>

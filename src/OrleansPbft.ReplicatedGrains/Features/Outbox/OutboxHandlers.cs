@@ -70,8 +70,7 @@ internal sealed record OutboxHandler(
     /// The <c>[Alias]</c> of a request's class, or else its name, qualified by its namespace or enclosing type.
     /// </summary>
     public static string NameOf(Type request) =>
-        TypeNames.AliasOf(request)
-        ?? $"{request.DeclaringType?.FullName ?? request.Namespace}.{TypeNames.Describe(request)}".TrimStart('.');
+        $"{TypeNames.NamespaceOf(request)}.{TypeNames.DescribeByAlias(request)}".TrimStart('.');
 
     public static OutboxHandler Create<TRequest, TAnswer>(Func<TRequest, OutboxContext, Task<TAnswer>> handler) =>
         new(NameOf(typeof(TRequest)), async (request, context, reader) =>

@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Reflection;
 using System.Text;
+using System.Text.Json;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -20,7 +21,43 @@ internal sealed record MemberAnswer(string Member, OutboxStatus Status, string T
 
 /// <summary>A <see cref="MemberAnswer"/> that the replicas have accepted.</summary>
 /// <param name="Error">The reason for the status; null if the member has answered with the value.</param>
-internal sealed record StoredAnswer(string Member, OutboxStatus Status, Payload Value, string? Error);
+internal sealed record StoredAnswer(string Member, OutboxStatus Status, Payload Value, string? Error)
+{
+    /// <summary>
+    /// True if the value is the member's JSON in the stored form. No type has checked it, because an upgrade had
+    /// removed the callback.
+    /// </summary>
+    public bool IsJson { get; init; }
+
+    /// <exception cref="JsonException">The text is not JSON.</exception>
+    public static StoredAnswer FromJson(string member, ReadOnlySpan<byte> json) =>
+        new(member, OutboxStatus.Answered, new(StoredForm.FromJson(json)), Error: null) { IsJson = true };
+
+    /// <summary>Describes a failure alike at each replica.</summary>
+    public static string Describe(Exception failure) =>
+        failure is OperationRejectedException
+            ? failure.Message
+            : $"Reading the answer has failed with {failure.GetType().Name}.";
+
+    /// <summary>Returns this answer and its value, or an unusable answer in place of JSON that the type cannot read.</summary>
+    /// <remarks>Otherwise a faulty member could block the answers of others, and the upgrade that restores the callback.</remarks>
+    /// <exception cref="OperationRejectedException">An earlier version could read the value, and this one cannot.</exception>
+    public (StoredAnswer Answer, object? Value) Read(ValueReader reader, Codec codec)
+    {
+        try
+        {
+            var use = IsJson ? ValueUse.Json : ValueUse.Message;
+            return (this, Error is null ? reader.ReadStored(codec, Value.Bytes, use, "The answer") : null);
+        }
+        catch (Exception failure) when (IsJson && !ReplicatedState.IsOfThisMachine(failure))
+        {
+            return (
+                new(Member, OutboxStatus.AnswerUnusable, Payload.Null, GrainFailure.Shorten(Describe(failure))),
+                null
+            );
+        }
+    }
+}
 
 /// <summary>A request of the outbox that waits for answers.</summary>
 /// <param name="Callback">The name of the grain method that receives the outcome.</param>
@@ -75,6 +112,9 @@ internal sealed class OutboxStore(ServiceState state)
     /// <summary>JSON takes up to six characters for a stored byte, as in <c>\u003C</c>.</summary>
     private const int MaxJsonChars = 6 * MaxValueBytes;
 
+    /// <summary>An answer that fits can be larger as <see cref="StoredAnswer.IsJson"/>, where bytes are in Base64.</summary>
+    private const int MaxStoredJsonBytes = 2 * MaxValueBytes;
+
     public IEnumerable<OutboxRequest> All => state.Range<OutboxRequest>(ById).Select(static entry => entry.Value);
 
     /// <summary>The request that has waited longest; null if there is none.</summary>
@@ -114,11 +154,11 @@ internal sealed class OutboxStore(ServiceState state)
     }
 
     /// <exception cref="OperationRejectedException">The request or answer is too large.</exception>
-    public static void RequireFits(Payload value, string what)
+    public static void RequireFits(Payload value, string what, int maxBytes = MaxValueBytes)
     {
-        if (value.Bytes.Length > MaxValueBytes)
+        if (value.Bytes.Length > maxBytes)
             throw new OperationRejectedException(
-                $"{what} takes {value.Bytes.Length} bytes, and the limit is {MaxValueBytes}."
+                $"{what} takes {value.Bytes.Length} bytes, and the limit is {maxBytes}."
             );
     }
 
@@ -231,40 +271,44 @@ internal sealed class OutboxStore(ServiceState state)
     /// Returns a request's answers with a new answer, each as the current class writes it. This gives equal values equal
     /// bytes, also if an upgrade came between them, and proves that the grain can read the new answer.
     /// </summary>
+    /// <remarks>If an upgrade has removed the callback, all are kept as JSON for a version that has it again.</remarks>
     private static StoredAnswer[] Normalize(GrainTransaction transaction, OutboxRequest request, MemberAnswer answer)
     {
         if (answer.Status != OutboxStatus.Answered)
             return [.. request.Answers, new(answer.Member, answer.Status, Payload.Null, answer.Text)];
-        var codec = CallbackOf(transaction.Classes.Get(request.Grain), request.Callback).Answer;
+        var codec =
+            transaction.Classes.Find(request.Grain) is { } grain
+            && grain.Callbacks.FindInput(request.Callback) is var (input, parameter)
+            && parameter.ParameterType != input
+                ? grain.Codecs.Of(input)
+                : null;
         try
         {
-            var value = transaction.Reader.ReadAll(codec, Encoding.UTF8.GetBytes(answer.Text), "The answer");
-            var stored = Store(answer.Member, value);
-            RequireFits(stored.Value, "The answer");
-            return
-            [
-                .. request.Answers.Select(earlier =>
-                    earlier.Error is null
-                        ? Store(
-                            earlier.Member,
-                            transaction.Reader.ReadPayload(codec, earlier.Value, "An earlier answer")
-                        )
-                        : earlier
-                ),
-                stored,
-            ];
+            var json = Encoding.UTF8.GetBytes(answer.Text);
+            var stored = codec is null
+                ? StoredAnswer.FromJson(answer.Member, json)
+                : Store(answer.Member, transaction.Reader.ReadAll(codec, json, "The answer"));
+            RequireFits(stored.Value, "The answer", stored.IsJson ? MaxStoredJsonBytes : MaxValueBytes);
+            return [.. request.Answers.Select(Rewrite), stored];
         }
         catch (Exception failure)
             when (failure is not OperationRejectedException && !ReplicatedState.IsOfThisMachine(failure))
         {
-            throw new OperationRejectedException(
-                $"Reading the answer has failed with {failure.GetType().Name}.",
-                failure
-            );
+            throw new OperationRejectedException(StoredAnswer.Describe(failure), failure);
+        }
+
+        StoredAnswer Rewrite(StoredAnswer earlier)
+        {
+            if (codec is null)
+                return earlier is { Error: null, IsJson: false }
+                    ? StoredAnswer.FromJson(earlier.Member, StoredForm.ToJson(earlier.Value.Bytes, dropsLabels: true))
+                    : earlier;
+            var (read, value) = earlier.Read(transaction.Reader, codec);
+            return read.Error is null ? Store(read.Member, value) : read;
         }
 
         StoredAnswer Store(string member, object? value) =>
-            new(member, OutboxStatus.Answered, ValueWriter.ToPayload(codec, value, "The answer"), Error: null);
+            new(member, OutboxStatus.Answered, ValueWriter.ToPayload(codec!, value, "The answer"), Error: null);
     }
 
     /// <summary>

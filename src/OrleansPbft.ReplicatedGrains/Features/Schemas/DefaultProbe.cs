@@ -16,7 +16,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
     public const string Unknown = "unknown";
 
     /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
-    private const string Computed = "computed";
+    public const string Computed = "computed";
 
     private const string DigestPrefix = "sha256:";
 

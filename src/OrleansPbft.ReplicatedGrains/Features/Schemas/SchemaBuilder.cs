@@ -103,7 +103,7 @@ internal sealed class SchemaBuilder
     {
         var observed = _grain.Callbacks.Observers.Select(static observer => new MessageSlot(
             SchemaKind.Observer,
-            TypeNames.Describe(observer.GenericTypeArguments[0])
+            TypeNames.DescribeByAlias(observer.GenericTypeArguments[0])
         ));
         // Any client might cause the first such call between the check of an upgrade and the upgrade.
         var oneWay = _grain
@@ -124,6 +124,12 @@ internal sealed class SchemaBuilder
             .. _grain
                 .Methods.SelectMany(static entry => DescribeTuples(entry.Method.Name, entry.Method))
                 .DistinctBy(static line => line.Key),
+            .. _grain
+                .ImplicitSubscriptions.Select(static attribute =>
+                    attribute.Predicate.PredicatePattern.Split(':', 2)[^1]
+                )
+                .Distinct()
+                .Select(static space => new SchemaLine(SchemaKind.Subscription, space)),
             .. Retire(_grain.RetiredStates),
             .. _grain.RetiredEvents.Select(static name => new SchemaLine(SchemaKind.RetiredEvent, name)),
             .. _grain.Migrations.Select(static migration => new SchemaLine(SchemaKind.Migration, $"{migration.Number}")

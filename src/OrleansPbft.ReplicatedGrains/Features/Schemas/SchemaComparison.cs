@@ -17,7 +17,8 @@ internal sealed partial class SchemaComparison
     private readonly GrainClass _grain;
     private readonly SchemaLine _recorded;
     private readonly bool _evaluatesDefaults;
-    private readonly HashSet<(SchemaLine Old, SchemaLine New, bool IsKey)> _compared = [];
+    private readonly HashSet<(SchemaLine Old, SchemaLine New, bool IsKey, bool IsMessage, bool IsJournal)> _compared =
+    [];
 
     /// <param name="recorded">Null if nothing is recorded.</param>
     /// <param name="slots">The messages to describe beside the recorded ones.</param>
@@ -56,6 +57,12 @@ internal sealed partial class SchemaComparison
     /// value is stored.
     /// </summary>
     public List<string> Risks { get; } = [];
+
+    /// <summary>
+    /// The changes that endanger messages, each with a remedy. Calls go on after the check of an upgrade, so it proves
+    /// nothing that no such message is stored yet.
+    /// </summary>
+    public List<string> MessageRisks { get; } = [];
 
     public List<EnumChange> Enums { get; } = [];
 
@@ -100,6 +107,8 @@ internal sealed partial class SchemaComparison
         // A kept result that cannot be read loses nothing: its caller learns that the call was executed.
         if (place.Root != SchemaKind.Result)
             Risks.Add($"{place.Path} {problem}");
+        if (place.IsMessage)
+            MessageRisks.Add(Risks[^1]);
     }
 
     private void CompareGrain()
@@ -122,12 +131,17 @@ internal sealed partial class SchemaComparison
                     place.Step($".{old.Key}") with
                     {
                         Replacement = "add a state or collection with another name",
+                        IsJournal = old.Key == GrainFacet.Journal,
                     }
                 );
             else if (old.IsMessage)
                 CompareMessage(old);
             else if (old.Kind == SchemaKind.Tuple && Schema.Find(old.Kind, old.Key) is { } now)
                 CompareTuples(old, now, place.Step($".{old.Key}") with { Root = old.Kind });
+            else if (old.Kind == SchemaKind.Subscription && Schema.Find(old.Kind, old.Key) is null)
+                MessageRisks.Add(
+                    $"{_grain.Name} no longer subscribes to '{old.Key}', but gets the items that were sent to it. Keep their observer until none waits."
+                );
         }
 
         CompareMigrations(place);
@@ -189,14 +203,15 @@ internal sealed partial class SchemaComparison
         );
         if (Schema.Find(old.Kind, old.Key) is not { } now)
         {
+            var name = old.Key.EndsWith(']') ? old.Name : TypeNames.Split(old.Key).Name;
             if (old.Kind != SchemaKind.Event)
                 Risk(place, "is gone. Keep that method until nothing waits for it.");
-            else if (_grain.RetiresEvent(old.Name) || _grain.RetiresEvent(old.Key))
+            else if (_grain.FindRetiredEvent(name, old.Key) is not null)
                 Insert(Schema, new(old.Kind, old.Key) { Name = old.Name }); // without a type, it reserves the name
             else
                 Risk(
                     place,
-                    $"is gone. If it was renamed, give it [Alias(\"{old.Key}\")]. To discard its events, put [RetiredEvent(\"{old.Name}\")] on the grain."
+                    $"is gone. If it was renamed, give it [Alias(\"{old.Key}\")]. To discard its events, put [RetiredEvent(\"{name}\")] on the grain."
                 );
         }
         else if (old is { Kind: SchemaKind.Event, Type: null })
@@ -209,7 +224,17 @@ internal sealed partial class SchemaComparison
         else if (old.Kind == SchemaKind.Call)
             CompareParameters(old, now, place);
         else
+        {
+            // A class's only observer gets all items, also those for which it had another observer.
+            if (
+                old.Kind == SchemaKind.Observer
+                && _grain.Callbacks.Observers is [{ GenericTypeArguments: [var item] }]
+                && _recorded.Find(old.Kind, TypeNames.DescribeByAlias(item)) is { } other
+                && other.Type != old.Type
+            )
+                Risk(place, $"is gone, so its items would be read as {other.Key}. Keep it until nothing waits for it.");
             CompareDeclared(old, now, place);
+        }
     }
 
     private void CompareParameters(SchemaLine old, SchemaLine now, Place call)
@@ -260,7 +285,7 @@ internal sealed partial class SchemaComparison
         {
             if (before.Kind == SchemaKind.Class != (after.Kind == SchemaKind.Class))
                 Conflict(place, change);
-            else if (_compared.Add((before, after, place.IsKey)))
+            else if (_compared.Add((before, after, place.IsKey, place.IsMessage, place.IsJournal)))
                 CompareDefinitions(before, after, place);
         }
         else if (old.IsNumber && now.IsNumber)
@@ -394,6 +419,11 @@ internal sealed partial class SchemaComparison
                 place,
                 $"is {recorded} in the values that were stored without it, and would become {current}. Keep that default, and assign the new value in your code."
             );
+        else if (current == DefaultProbe.Computed && recorded != current && (place.IsMessage || place.IsJournal))
+            Conflict(
+                place,
+                "is new and has a computed default, so older messages would get another value each time they are read. Give it a constant default such as null, and assign its value where you create the message."
+            );
         if (now.Default is null or DefaultProbe.Unknown)
             now.Default = current;
     }
@@ -466,6 +496,12 @@ internal sealed partial class SchemaComparison
     /// <param name="IsKey">True in the key of a durable collection, which is also stored as an <see cref="OrderedKey"/>.</param>
     private sealed record Place(string Path, SchemaKind Root, string Replacement, bool IsKey = false)
     {
+        /// <summary>True in an event, a stream item, a request, an answer or the arguments of a one-way call.</summary>
+        public bool IsMessage => Root is >= SchemaKind.Call and <= SchemaKind.Event;
+
+        /// <summary>True in the events of a journaled grain. Like messages, they are never written again.</summary>
+        public bool IsJournal { get; init; }
+
         public Place Step(string step) => this with { Path = Path + step };
 
         public Place Of(SchemaLine member) =>

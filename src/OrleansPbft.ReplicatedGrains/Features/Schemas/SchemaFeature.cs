@@ -39,6 +39,9 @@ internal sealed class SchemaFeature : CallFeature
         var schemas = new SchemaStore(check.State, check.Classes);
         foreach (var (grain, conflicts) in schemas.FindConflicts())
             check.Losses.Add(grain, conflicts);
+        check.Work.AddRange(
+            schemas.FindMessageRisks().Select(static risk => $"It endangers work that begins after this check: {risk}")
+        );
         check.CheckEnum = schemas.CreateEnumCheck();
     }
 

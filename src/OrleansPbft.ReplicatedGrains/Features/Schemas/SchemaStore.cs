@@ -29,6 +29,9 @@ internal sealed record SchemaUpdate(
 
     public Retirement[] Retirements { get; init; } = [];
 
+    /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
+    public IReadOnlyList<string> MessageRisks { get; init; } = [];
+
     /// <summary>Says why the calls of the class must fail; null if they may run.</summary>
     public string? FindObstacle(RemovalConsent consent) =>
         BlockingConflict is not null ? $"This version of the grains would misread stored data. {BlockingConflict}"
@@ -82,6 +85,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         Recorded
             .Select(grain => (grain.Name, Conflicts: string.Join(' ', GetUpdate(new(grain), RowOf(grain)).Conflicts)))
             .Where(static found => found.Conflicts is not "");
+
+    /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
+    public IEnumerable<string> FindMessageRisks() =>
+        Recorded.SelectMany(grain => GetUpdate(new(grain), RowOf(grain)).MessageRisks).Distinct();
 
     /// <summary>Makes the <see cref="ValueReader.CheckEnum"/> for data that the recorded schemas describe.</summary>
     public Action<Type, string> CreateEnumCheck()
@@ -154,8 +161,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         foreach (var grain in Recorded)
         {
             if (
-                Compare(new(grain), RowOf(grain), evaluatesDefaults: false)
-                    is not { IsNeeded: true } update
+                Compare(new(grain), RowOf(grain), evaluatesDefaults: false) is not { IsNeeded: true } update
                 || update.FindObstacle(call.Runner.Settings.Removals) is not null
             )
                 continue;
@@ -234,6 +240,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             )
             {
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
+                MessageRisks = comparison.MessageRisks,
                 Schema = schema,
                 RemovedMigration = comparison.RemovedMigration,
             };

@@ -38,20 +38,18 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     public override Task OnNextAsync(T item, StreamSequenceToken? token = null)
     {
         var grain = GrainTransaction.Running;
-        var (transaction, type) = (grain.Transaction, TypeNames.Describe(typeof(T)));
+        var (transaction, type) = (grain.Transaction, TypeNames.DescribeByAlias(typeof(T)));
         var data = ValueWriter.ToPayload(grain.Class.Codecs.Of<T>(), item, "The item");
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
+        var stored = new StoredEvent(default, default, Path.Key, type, data)
+        {
+            Publisher = grain.Path.Name,
+            Class = KnownTypes.NameOf(typeof(T)),
+        };
+        EventFeature.RequireNotRetired(grain.Class, stored);
         transaction.UseSchema(grain.Class, MessageSlot.OfEvent(typeof(T)));
-        var published = EventFeature.Append(
-            transaction,
-            Path.Log,
-            new(default, default, Path.Key, type, data)
-            {
-                Publisher = grain.Path.Name,
-                Class = KnownTypes.NameOf(typeof(T)),
-            }
-        );
+        var published = EventFeature.Append(transaction, Path.Log, stored);
         foreach (var (index, (name, key)) in subscribers.Explicit.Concat(subscribers.Implicit).Index())
         {
             // The publisher pays for each delivery, and reserves a position for it. But among the explicit subscribers,
@@ -77,6 +75,8 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
                 )
                 {
                     Origin = transaction.Origin,
+                    Class = stored.Class,
+                    IsImplicit = !isExplicit,
                     SubscribersAsOf = isExplicit ? transaction.State.Revision : null,
                 }
             );

@@ -62,10 +62,9 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     private Task DeliverToGrain()
     {
-        var chosen = _grain.Class.Callbacks.ObserverFor(item.Type)
-            ?? throw new OperationRejectedException(
-                $"{_grain.Path} has no observer for the stream {_stream}. Let its class implement IAsyncObserver<{item.Type}> or IStreamSubscriptionObserver."
-            );
+        var callbacks = _grain.Class.Callbacks;
+        var chosen = callbacks.ObserverFor(item.Type, item.Class)
+            ?? (item.Error is not null && callbacks.Observers is [var first, ..] ? first : throw item.NoObserver());
         return item.Error is null
             ? GrainCallbacks.Invoke(
                 MethodOf(nameof(IAsyncObserver<>.OnNextAsync)),

@@ -1,4 +1,5 @@
 using Orleans.Streams;
+using Orleans.Streams.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -6,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>An item of a stream, on its way to one subscriber.</summary>
 /// <param name="Name">The <see cref="StreamPath"/>.</param>
 /// <param name="Published">The item's position in its stream.</param>
-/// <param name="Type">The name of the stream's type argument.</param>
+/// <param name="Type">The <see cref="TypeNames.DescribeByAlias"/> of the stream's type argument.</param>
 /// <param name="Error">
 /// Null for the first delivery. If that delivery fails, the item is scheduled again with the error, for the
 /// subscriber's error handler.
@@ -31,6 +32,12 @@ internal sealed record StreamItem(
     /// </summary>
     public long? SubscribersAsOf { get; init; }
 
+    /// <summary>The <see cref="KnownTypes.NameOf"/> of the stream's type argument.</summary>
+    public string Class { get; init; } = "";
+
+    /// <summary>True if the item was sent because of an attribute. It is delivered even if an upgrade changes that.</summary>
+    public bool IsImplicit { get; init; }
+
     public override string Method => nameof(IAsyncObserver<>.OnNextAsync);
 
     public override string Channel => $"stream {Name}";
@@ -48,7 +55,7 @@ internal sealed record StreamItem(
     {
         var (grain, path) = transaction.Classes.Resolve(Path);
         var (sender, stream) = (GrainPath.Parse(Sender!), StreamPath.Parse(Name));
-        if (!Subscriptions.IsImplicit(grain, path, stream))
+        if (!IsImplicit && !Subscriptions.IsImplicit(grain, path, stream))
         {
             if (new Subscriptions(transaction.State).Find(stream, path) is not { } subscription)
                 return;
@@ -60,14 +67,21 @@ internal sealed record StreamItem(
             }
         }
 
+        if (Error is null && IsRetired(transaction.Classes))
+            throw new OperationRejectedException($"Its publisher has retired the class {Type}.");
         transaction.RunCallback(sender, instance => StreamDelivery.DeliverAsync(instance, this));
     }
 
     public override string? FindLoss(StoredStateCheck check) => check.FindLoss(Path, grain =>
         {
-            if (Error is null && TypeAt(grain, check.State) is { } type)
+            if (Error is null && !IsRetired(check.Classes) && TypeAt(grain, check.State) is { } type)
                 check.Reader.ReadPayload(grain.Codecs.Of(type), Item, "its item");
         });
+
+    public OperationRejectedException NoObserver() =>
+        new(
+            $"{Path} has no observer for the stream {Name}. Let its class implement IAsyncObserver<{Type}> or IStreamSubscriptionObserver, or give a renamed class [Alias(\"{Class}\")]."
+        );
 
     /// <summary>
     /// Returns the reason why an explicitly subscribed grain may not receive a stream item; null if it may.
@@ -95,9 +109,22 @@ internal sealed record StreamItem(
             : $"The caller that made the subscription may not read the events of {publisherName}. That class needs an [AllowRead(GrainData.Events)] for the caller, or [AllowSubscribers(typeof({subscriber.Interface.Type.Name}))].";
     }
 
-    /// <summary>The type as which the subscriber reads the item; null if only the subscriber's code could tell.</summary>
-    private Type? TypeAt(GrainClass subscriber, ServiceState state) =>
-        new Subscriptions(state).Find(StreamPath.Parse(Name), Path)?.OnNext is { } onNext
-            ? subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType
-            : subscriber.Callbacks.ObserverFor(Type)?.GenericTypeArguments[0];
+    private bool IsRetired(GrainClasses classes) =>
+        classes.Find(GrainPath.Parse(Sender!)!.Value.Name)?.FindRetiredEvent(Type, Class) is not null;
+
+    /// <summary>
+    /// The type as which the subscriber reads the item; null if it has unsubscribed, or only its code could tell.
+    /// </summary>
+    /// <exception cref="OperationRejectedException">The subscriber has no method for the item.</exception>
+    private Type? TypeAt(GrainClass subscriber, ServiceState state)
+    {
+        var stream = StreamPath.Parse(Name);
+        var subscription = new Subscriptions(state).Find(stream, Path);
+        if (subscription?.OnNext is { } onNext)
+            return subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType;
+        if (subscription is null && !IsImplicit && !Subscriptions.IsImplicit(subscriber, Path, stream))
+            return null;
+        return subscriber.Callbacks.ObserverFor(Type, Class)?.GenericTypeArguments[0]
+            ?? (subscriber.Type.IsAssignableTo(typeof(IStreamSubscriptionObserver)) ? null : throw NoObserver());
+    }
 }
