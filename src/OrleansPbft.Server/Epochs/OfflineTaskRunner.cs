@@ -78,7 +78,12 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
             );
             line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        }) { DefaultDomain = task.DefaultDomain, AllowsRemovals = task.AllowsRemovals, Inheritance = task.Inheritance ?? KeyInheritance.Default };
+        })
+        {
+            DefaultDomain = task.DefaultDomain,
+            AllowsRemovals = task.AllowsRemovals,
+            Inheritance = task.Inheritance ?? KeyInheritance.Default,
+        };
         var (state, report) = import.Run(task.Import!, task.AllowsDefaults);
         var file = ClusterFile.Of(
             new ClusterConfiguration(

@@ -32,6 +32,9 @@ internal sealed record SchemaUpdate(
 
     public Retirement[] Retirements { get; init; } = [];
 
+    /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
+    public IReadOnlyList<string> MessageRisks { get; init; } = [];
+
     /// <summary>Says why the calls of the class must fail; null if they may run.</summary>
     public string? FindObstacle(RemovalConsent consent) =>
         BlockingConflict is not null ? $"This version of the grains would misread stored data. {BlockingConflict}"
@@ -92,6 +95,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         Recorded
             .Select(grain => (grain.Name, Conflicts: string.Join(' ', GetUpdate(new(grain), RowOf(grain)).Conflicts)))
             .Where(static found => found.Conflicts is not "");
+
+    /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
+    public IEnumerable<string> FindMessageRisks() =>
+        Recorded.SelectMany(grain => GetUpdate(new(grain), RowOf(grain)).MessageRisks).Distinct();
 
     /// <summary>Makes the <see cref="ValueReader.CheckEnum"/> for data that the recorded schemas describe.</summary>
     public Action<Type, string> CreateEnumCheck()
@@ -248,6 +255,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             )
             {
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
+                MessageRisks = comparison.MessageRisks,
                 Schema = schema,
                 ChangesReaders = recorded is not null && ReadersOf(recorded).Except(ReadersOf(schema)).Any(),
                 RemovedMigration = comparison.RemovedMigration,
