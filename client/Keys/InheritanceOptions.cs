@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text;
 using OrleansPbft.ClientConsole.Commands;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Keys;

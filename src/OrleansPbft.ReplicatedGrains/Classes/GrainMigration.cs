@@ -1,5 +1,4 @@
 using System.Reflection;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 

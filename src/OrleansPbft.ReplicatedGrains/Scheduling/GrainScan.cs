@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The next slice of a visit to all grains of a class. Each slice schedules its successor.</summary>
