@@ -165,6 +165,24 @@ public sealed class HeldWorkTests
         Assert.Equal("error", await LogAsync(never, "a"));
     }
 
+    [Fact]
+    public async Task The_observer_that_is_left_never_reads_the_items_of_a_removed_one()
+    {
+        var old = new ReplicatedGrainTester(typeof(Dispatcher), typeof(DoubleGate));
+        await old.GetGrain<IGate>("a").Subscribe();
+        await Sender(old).Publish("x", padding: 0);
+
+        var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<UriGate>(old));
+        var reduced = UpgradeAfterCheck<UriGate>(old);
+        Assert.Throws<PbftOperationException>(reduced.RunReminders);
+        var restored = Upgrade<DoubleGate>(reduced);
+        restored.RunReminders();
+
+        Assert.Contains("has no observer", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal("", await LogAsync(reduced, "a"));
+        Assert.Equal("x", await LogAsync(restored, "a"));
+    }
+
     private static IDispatcher Sender(ReplicatedGrainTester tester) => tester.GetGrain<IDispatcher>("sender");
 
     private static Task<string> LogAsync(ReplicatedGrainTester tester, string key) => tester.GetGrain<IGate>(key).Log();
@@ -246,6 +264,14 @@ public sealed class HeldWorkTests
     internal sealed class Gate : GateOf<string>;
 
     internal sealed class NumericGate : GateOf<int>;
+
+    /// <summary>It could read any string.</summary>
+    internal sealed class UriGate : GateOf<Uri>;
+
+    internal sealed class DoubleGate : GateOf<Uri>, IAsyncObserver<string>
+    {
+        public Task OnNextAsync(string item, StreamSequenceToken? token = null) => Take(item);
+    }
 
     internal sealed class ClosedGate : LoggingGate, IClosedGate;
 

@@ -223,19 +223,22 @@ internal sealed partial class SchemaComparison
             Conflict(place, $"would be taken for {now.Name}. Give it [Alias(\"{old.Key}\")], and {now.Name} another.");
         else if (old.Kind == SchemaKind.Call)
             CompareParameters(old, now, place);
-        else
+        else if (old.Kind == SchemaKind.Observer && IsLost(old))
         {
-            // A class's only observer gets all items, also those for which it had another observer.
-            if (
-                old.Kind == SchemaKind.Observer
-                && _grain.Callbacks.Observers is [{ GenericTypeArguments: [var item] }]
-                && _recorded.Find(old.Kind, TypeNames.DescribeByAlias(item)) is { } other
-                && other.Type != old.Type
-            )
-                Risk(place, $"is gone, so its items would be read as {other.Key}. Keep it until nothing waits for it.");
-            CompareDeclared(old, now, place);
+            Schema.Children[Schema.Children.IndexOf(now)] = new(old.Kind, old.Key); // without a type, it gets no items
+            if (old.Type is not null)
+                Risk(place, "is gone. Keep that observer until nothing waits for it.");
         }
+        else if (old.Type is not null)
+            CompareDeclared(old, now, place);
     }
+
+    /// <summary>A class's only observer gets all items, but must not get those for which the class had another one.</summary>
+    private bool IsLost(SchemaLine observer) =>
+        _grain.Callbacks.Observers is [{ GenericTypeArguments: [var item] }]
+        && TypeNames.DescribeByAlias(item) is var only
+        && only != observer.Key
+        && (observer.Type is null || (_recorded.Find(observer.Kind, only) is { } other && other.Type != observer.Type));
 
     private void CompareParameters(SchemaLine old, SchemaLine now, Place call)
     {

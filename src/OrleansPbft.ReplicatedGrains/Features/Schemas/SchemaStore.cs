@@ -76,6 +76,10 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         from keys in GetUpdate(new(grain), row).Retirements.GroupBy(static one => one.Name)
         select Retirement.Describe(grain, [.. keys], values, hasSchema: !row.IsEmpty);
 
+    /// <summary>True if a class had an observer of its own for the items with this name, and has removed that.</summary>
+    public bool HasLostObserver(GrainClass grain, string item) =>
+        GetUpdate(new(grain), RowOf(grain)).Schema?.Find(SchemaKind.Observer, item) is { Type: null };
+
     /// <summary>True if an upgrade has changed the observers or callbacks of a class at this time or later, in microseconds.</summary>
     public bool HaveReadersChanged(GrainClass grain, long since) =>
         state.Get<long?>(ChangesPrefix + grain.Name) >= since || GetUpdate(new(grain), RowOf(grain)).ChangesReaders;

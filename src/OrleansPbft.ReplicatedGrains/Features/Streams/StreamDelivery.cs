@@ -66,7 +66,7 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     private Task DeliverToGrain()
     {
         var callbacks = _grain.Class.Callbacks;
-        var chosen = callbacks.ObserverFor(item.Type, item.Class)
+        var chosen = item.FindObserver(_grain.Transaction, _grain.Class)
             ?? (item.Error is not null && callbacks.Observers is [var first, ..] ? first : throw item.NoObserver());
         return item.Error is null
             ? GrainCallbacks.Invoke(

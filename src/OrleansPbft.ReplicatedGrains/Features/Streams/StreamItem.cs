@@ -93,9 +93,15 @@ internal sealed record StreamItem(
 
     public override string? FindLoss(StoredStateCheck check) => check.FindLoss(Path, grain =>
         {
-            if (Error is null && !IsRetired(check.Classes) && TypeAt(grain, check.State) is { } type)
+            if (Error is null && !IsRetired(check.Classes) && TypeAt(grain, check.Transaction) is { } type)
                 check.Reader.ReadPayload(grain.Codecs.Of(type), Item, "its item");
         });
+
+    /// <summary>Finds the <see cref="IAsyncObserver{T}"/> of the subscriber that gets the item; null if there is none.</summary>
+    public Type? FindObserver(GrainTransaction transaction, GrainClass subscriber) =>
+        new SchemaStore(transaction.State, transaction.Classes).HasLostObserver(subscriber, Type)
+            ? null
+            : subscriber.Callbacks.ObserverFor(Type, Class);
 
     public OperationRejectedException NoObserver() =>
         new(
@@ -135,15 +141,15 @@ internal sealed record StreamItem(
     /// The type as which the subscriber reads the item; null if it has unsubscribed, or only its code could tell.
     /// </summary>
     /// <exception cref="OperationRejectedException">The subscriber has no method for the item.</exception>
-    private Type? TypeAt(GrainClass subscriber, ServiceState state)
+    private Type? TypeAt(GrainClass subscriber, GrainTransaction transaction)
     {
         var stream = StreamPath.Parse(Name);
-        var subscription = new Subscriptions(state).Find(stream, Path);
+        var subscription = new Subscriptions(transaction.State).Find(stream, Path);
         if (subscription?.OnNext is { } onNext)
             return subscriber.Callbacks.Get(onNext, parameters: 2).GetParameters()[0].ParameterType;
         if (subscription is null && !IsImplicit && !Subscriptions.IsImplicit(subscriber, Path, stream))
             return null;
-        return subscriber.Callbacks.ObserverFor(Type, Class)?.GenericTypeArguments[0]
+        return FindObserver(transaction, subscriber)?.GenericTypeArguments[0]
             ?? (subscriber.Type.IsAssignableTo(typeof(IStreamSubscriptionObserver)) ? null : throw NoObserver());
     }
 }
