@@ -19,9 +19,10 @@ public sealed partial class LayerTests
         ("Schemas", ""),
         ("Events", ""),
         ("Outbox", ""),
-        ("Indexes", "Schemas"),
-        ("Streams", "Events"),
-        ("Feed", "Events Schemas"),
+        ("Migrations", ""),
+        ("Indexes", "Migrations Schemas"),
+        ("Streams", "Events Schemas"),
+        ("Feed", "Events Migrations Schemas"),
         ("History", "Events Outbox Schemas Streams"),
         ("Owners", "History"),
     ];
@@ -56,14 +57,19 @@ public sealed partial class LayerTests
             "Execution/GrainRunner.cs: CallIds",
             "Execution/RowPredictor.cs: CallIds",
             // The stored names of the kinds of work, and the history of names and roles.
-            "Scheduling/ScheduledWork.cs: Indexes Outbox Streams",
+            "Scheduling/ScheduledWork.cs: Indexes Migrations Outbox Streams",
             "Roles/RoleCalls.cs: History",
             // What a class declares.
             "Classes/GrainCallbacks.cs: Outbox",
             "Classes/GrainClass.cs: History Indexes Schemas",
-            "Classes/GrainClassCheck.cs: History Indexes",
+            "Classes/GrainClassCheck.cs: History",
             "Classes/GrainClasses.cs: Indexes",
             "Classes/KnownTypes.cs: Events",
+            "Classes/SchemaUse.cs: Streams",
+            // The schema has the defaults that old values rely on, and the migrations that they have needed.
+            "Classes/MigrationParameter.cs: Schemas",
+            "Upgrades/GrainImport.cs: Schemas",
+            "Upgrades/StoredStateCheck.cs: Schemas",
             // Streams and observers are values, and Orleans' own API returns them.
             "Serialization/Codec.cs: Streams",
             "Serialization/Codecs.cs: Streams",
@@ -90,12 +96,12 @@ public sealed partial class LayerTests
     {
         const string Expected = """
             BatchFeature CallIdSweeper ClassPeriod ClientDirectory EventEraser EventErasure EventLog EventSegment
-            EventSegments FairQueue GrainClass GrainClasses GrainIndex GrainInterface GrainOutcomeApplier GrainPath
-            HistoryHeader HistoryStore HistorySweeper IdempotencyStore IndexBacklog IndexCatalog IndexFill
-            IndexStore KeepHistoryAttribute Lane LaneHead MemberKeys OneWayCall OperationNotes OutboxBacklog
-            OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder ReminderClock Reminders ScheduledWork
-            SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem StreamPath Subscriptions
-            WorkOrigin WorkScheduler
+            EventSegments FairQueue GrainOutcomeApplier GrainPath GrainScan HeldBacklog HeldHead HeldWork
+            HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog IndexFill
+            IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan OneWayCall
+            OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder ReminderClock
+            Reminders ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem StreamPath
+            Subscriptions UpgradePoll WorkOrigin WorkScheduler
             """;
         using var module = Read("ReplicatedGrains");
         var folders = FoldersOfTypes("ReplicatedGrains");

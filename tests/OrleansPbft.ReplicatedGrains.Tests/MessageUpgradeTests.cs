@@ -170,7 +170,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
     [Theory]
     [InlineData(typeof(MovedDaybook), "Daybook no longer subscribes to 'deposits'")]
     [InlineData(typeof(EuroDaybook), "Daybook's observer Deposit is gone. Keep")]
-    [InlineData(typeof(OnlyFeeDaybook), "Daybook's observer Deposit is gone, so its items would be read as Fee")]
+    [InlineData(typeof(OnlyFeeDaybook), "Daybook's observer Deposit is gone. Keep that observer")]
     public async Task The_check_names_a_changed_subscriber_although_no_item_waits(Type book, string risk)
     {
         var old = await DepositAsync();

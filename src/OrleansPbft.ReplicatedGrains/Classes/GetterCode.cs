@@ -6,7 +6,7 @@ using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Describes the code that the getter of an index can run, so that an upgrade can tell whether it has changed.</summary>
+/// <summary>Describes the code that a getter or a migration can run, so that an upgrade can tell whether it has changed.</summary>
 /// <remarks>
 /// The text has no metadata tokens, because those change with unrelated code. It has none of the application's names
 /// either, so a rename changes nothing: what is stored goes by its stored key, and the rest by its structure. Only
