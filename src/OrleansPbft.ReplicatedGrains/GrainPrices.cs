@@ -29,6 +29,7 @@ internal static class GrainPrices
     public const int StepsPerOperation = 200;
     public const int StepsPerOperationByte = 1;
     public const int StepsPerFailure = 16 << 10;
+    public const int StepsPerMigrationStep = 2000; // so a poll ends after some 1,500 small grains, and calls get a turn
     public const int StepsPerToken = 20_000; // importing a P-256 key, and verifying one signature
     public const int RowBytesPerStep = 32; // of ServiceState.Cost
     public const int RowBytesPerRecord = 4 << 10; // encoding or decoding one of StoredRecords takes microseconds

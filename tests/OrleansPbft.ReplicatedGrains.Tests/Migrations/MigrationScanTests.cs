@@ -64,6 +64,19 @@ public sealed class MigrationScanTests
         }
     }
 
+    /// <remarks>Calls wait while a poll runs, and a poll goes on until it has done the work of one client in a batch.</remarks>
+    [Fact]
+    public async Task A_poll_migrates_at_most_2000_small_grains()
+    {
+        var names = Enumerable.Repeat("ada", GrainScan.MaxSliceGrains);
+        var runner = Open(Restore(await StoreAsync([.. names]), typeof(Erratic)));
+        runner.Run(GrainCall.Remind.Encode(), Later, monitor: null); // records the upgrade
+
+        var slice = runner.Run(GrainCall.Remind.Encode(), Later with { Position = 1 }, monitor: null);
+
+        Assert.InRange(Work.OfClientInBatch * GrainScan.MaxSliceGrains / slice.Work, 1000, 2000);
+    }
+
     [Fact]
     public async Task A_migration_on_which_the_replicas_differ_stops_no_other_grain()
     {

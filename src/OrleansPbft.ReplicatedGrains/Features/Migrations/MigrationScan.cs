@@ -133,6 +133,7 @@ internal sealed record MigrationScan(
             return (true, null);
         }
 
+        call.Steps += GrainPrices.StepsPerMigrationStep;
         var step = new MigrationInvocation(grain, path, migration, entry);
         error ??= TryRun(outer, step);
         if (error is null)
