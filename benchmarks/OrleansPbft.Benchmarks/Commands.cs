@@ -32,6 +32,7 @@ internal static partial class Commands
         {
             Speed(),
             Storage(),
+            Migrations(),
             Cost(),
             Define("execution", "What executing an operation costs one replica.", [], _ => ExecutionBenchmark.Print()),
             Journal(),
@@ -42,6 +43,19 @@ internal static partial class Commands
             Plot(),
             Micro(),
         };
+
+    private static Command Migrations()
+    {
+        var grains = Positive("--grains", "The number of grains.", 100_000);
+        var callers = Positive("--callers", "The number of concurrent callers.", 64);
+        return Define(
+            "migrations",
+            "A migration of all grains, compared with the fill of an index, and what it costs their callers.",
+            [grains, callers, Rounds],
+            parsed =>
+                MigrationReport.RunAsync(parsed.GetValue(grains), parsed.GetValue(callers), parsed.GetValue(Rounds))
+        );
+    }
 
     private static Command Speed()
     {

@@ -66,6 +66,13 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
             before = ReadProcessorTime();
     }
 
+    /// <summary>Lets the process disconnect and end.</summary>
+    public Task EndAsync()
+    {
+        process.StandardInput.Close();
+        return process.WaitForExitAsync();
+    }
+
     private double ReadProcessorTime() => servers.Average(static server => server.TotalProcessorTime.TotalSeconds);
 
     private double ReadWrittenBytes() =>

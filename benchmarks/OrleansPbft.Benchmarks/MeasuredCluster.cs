@@ -20,6 +20,7 @@ internal enum ClusterKind
 internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
 {
     private const int PortsInRange = 100;
+    private const string NextProgramFile = "program.next.json";
 
     private readonly Workspace _workspace;
     private readonly Checkout _checkout;
@@ -41,7 +42,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     public ClusterKind Kind { get; init; }
 
     /// <summary>The program that is both silo and load process for its grains; null for the key-value store.</summary>
-    public BuiltProgram? Grains { get; init; }
+    public BuiltProgram? Grains { get; set; }
 
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
@@ -80,7 +81,8 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
 
     private bool IsLocal => Kind is ClusterKind.LocalInMemory or ClusterKind.LocalWithJournals;
 
-    private IEnumerable<Process> Silos => Running.Select(replica => this[replica]);
+    /// <summary>The silos that run when the sequence is enumerated, because the load process may start before them.</summary>
+    private IEnumerable<Process> Silos => Enumerable.Range(0, _replicas).Select(Find).OfType<Process>();
 
     private string Target => Kind == ClusterKind.Federation ? ClientFolder : $"{EndpointOf(0)}";
 
@@ -149,6 +151,38 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         await KillAsync(replica);
         Begin(replica);
         await WaitUntilExecutedAsync(replica, next.GetProperty("lastExecuted").GetInt64());
+    }
+
+    /// <summary>Lets the members check and approve another program, and waits until their silos have ended for it.</summary>
+    public async Task DecideUpgradeAsync(BuiltProgram next)
+    {
+        await AdministerAsync(0, "cluster", "upgrade", "check", "--", "dotnet", Path.GetFullPath(next.Assembly));
+        for (var replica = 1; replica < _replicas; replica++) // each member's check would give the same file
+            File.Copy(Path.Combine(FolderOf(0), NextProgramFile), Path.Combine(FolderOf(replica), NextProgramFile));
+        var proposal = JsonElement.Parse(await AdministerAsync(0, "cluster", "upgrade", "propose"));
+        for (var replica = 1; replica < _replicas - ((_replicas - 1) / 3); replica++)
+            await AdministerAsync(replica, "members", "approve", proposal.GetProperty("id").GetString()!);
+        await Task.WhenAll(Silos.Select(static silo => silo.WaitForExitAsync()));
+
+        Task<string> AdministerAsync(int replica, params string[] command) =>
+            RunConsoleAsync(["--config", FolderOf(replica), "--timeout", "300", "--json", .. command]);
+    }
+
+    /// <summary>Ends all processes, and copies the folders of all members and the client.</summary>
+    public async Task SaveAsync(string name)
+    {
+        await EndProcessesAsync();
+        await _workspace.RunAsync(new("cp", ["-a", Folder, Path.Combine(Root, name)]));
+    }
+
+    /// <summary>Ends all processes, and puts a copy of <see cref="SaveAsync"/> back.</summary>
+    /// <param name="grains">The program of the next processes.</param>
+    public async Task RestoreAsync(string name, BuiltProgram grains)
+    {
+        await EndProcessesAsync();
+        Directory.Delete(Folder, recursive: true);
+        await _workspace.RunAsync(new("cp", ["-a", Path.Combine(Root, name), Folder]));
+        Grains = grains;
     }
 
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
@@ -232,6 +266,14 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     {
         silo.Kill();
         return silo.WaitForExitAsync();
+    }
+
+    private async Task EndProcessesAsync()
+    {
+        if (_load is not null)
+            await _load.EndAsync();
+        _load = null;
+        await KillAllAsync();
     }
 
     private double[] ReadMiB(Func<Process, long> bytesOf) =>

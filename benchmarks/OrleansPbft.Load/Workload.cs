@@ -28,6 +28,14 @@ internal enum WorkloadKind
     Sell,
     ProjectToSqlite,
     ProjectToPostgres,
+
+    // These call the grains of OrleansPbft.Migrating.
+    RegisterPeople,
+    Visit,
+    ReadProgress,
+
+    /// <summary>Waits for the end of a migration or a fill. The callers, if any, visit random grains meanwhile.</summary>
+    AwaitScan,
 }
 
 /// <summary>What is added to plain payments.</summary>
