@@ -156,10 +156,19 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     /// <summary>Lets the members check and approve another program, and waits until their silos have ended for it.</summary>
     public async Task DecideUpgradeAsync(BuiltProgram next)
     {
-        await AdministerAsync(0, "cluster", "upgrade", "check", "--", "dotnet", Path.GetFullPath(next.Assembly));
+        await AdministerAsync(
+            0,
+            "cluster",
+            "upgrade",
+            "check",
+            "--allow-removal",
+            "--",
+            "dotnet",
+            Path.GetFullPath(next.Assembly)
+        );
         for (var replica = 1; replica < _replicas; replica++) // each member's check would give the same file
             File.Copy(Path.Combine(FolderOf(0), NextProgramFile), Path.Combine(FolderOf(replica), NextProgramFile));
-        var proposal = JsonElement.Parse(await AdministerAsync(0, "cluster", "upgrade", "propose"));
+        var proposal = JsonElement.Parse(await AdministerAsync(0, "cluster", "upgrade", "propose", "--allow-removal"));
         for (var replica = 1; replica < _replicas - ((_replicas - 1) / 3); replica++)
             await AdministerAsync(replica, "members", "approve", proposal.GetProperty("id").GetString()!);
         await Task.WhenAll(Silos.Select(static silo => silo.WaitForExitAsync()));

@@ -109,11 +109,11 @@ internal sealed class Consortium : IAsyncDisposable
     public async Task UpgradeAsync()
     {
         _version++;
-        await AdministerAsync(_members[0], ["cluster", "upgrade", "check", .. SiloCommand]);
+        await AdministerAsync(_members[0], ["cluster", "upgrade", "check", "--allow-removal", .. SiloCommand]);
         // Each check starts a process, and would give the same file.
         foreach (var member in _members[1..])
             NextProgram.Save(_folders[member], NextProgram.Load(_folders[_members[0]])!);
-        await DecideAsync("cluster", "upgrade", "propose");
+        await DecideAsync("cluster", "upgrade", "propose", "--allow-removal");
         await WaitForAllAsync(static silo => silo.WantsToExit, "exit for the upgrade");
         await StopAsync(_members);
         await StartAsync();
@@ -160,7 +160,15 @@ internal sealed class Consortium : IAsyncDisposable
         var lines = NewPath("export.jsonl");
         await RunAsync("backup", "export", await BackUpAsync(), "--out", lines);
         // A value that was not written since an upgrade lacks the new members.
-        await FoundAgainAsync(["cluster", "import", "--from", lines, "--allow-defaults", .. FoundingOptions]);
+        await FoundAgainAsync([
+            "cluster",
+            "import",
+            "--from",
+            lines,
+            "--allow-defaults",
+            "--allow-removal",
+            .. FoundingOptions,
+        ]);
     }
 
     public async ValueTask DisposeAsync()

@@ -40,6 +40,37 @@ public sealed class Member([FromKeyedServices("visits")] IDurableList<DateOnly> 
     private void MoveVisits([FromField(0)] List<DateOnly> page) => page.ForEach(visits.Add);
 }
 
+public interface ITill : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Take(long cents);
+}
+
+public sealed record Taken(long Cents);
+
+public sealed class Takings
+{
+    public long Total { get; set; }
+
+    public void Apply(Taken taken) => Total += taken.Cents;
+}
+
+public sealed class Till : ReplicatedJournaledGrain<Takings>, ITill
+{
+    public Task Take(long cents)
+    {
+        RaiseEvent(new Taken(cents));
+        return ConfirmEvents();
+    }
+
+    [Migration(1)]
+    private async Task Recount()
+    {
+        State.Total = 0;
+        foreach (var @event in await RetrieveConfirmedEvents(0, Version))
+            TransitionState(State, @event);
+    }
+}
+
 public static class Examples
 {
     public static async Task Rehearse()

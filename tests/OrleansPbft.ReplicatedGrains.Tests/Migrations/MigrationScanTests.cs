@@ -183,7 +183,7 @@ public sealed class MigrationScanTests
     private static ReplicatedGrainService Restore(ReplicatedGrainTester old, Type version, ReminderClock? clock = null)
     {
         var classes = new GrainClasses([version, typeof(Till)], new ServiceCollection().BuildServiceProvider());
-        var service = new ReplicatedGrainService(classes, clock);
+        var service = new ReplicatedGrainService(classes, clock) { Removals = Services.RemovalConsent.All };
         service.Restore(new TestReplica(classes).Parse(old.Export()));
         return service;
     }
