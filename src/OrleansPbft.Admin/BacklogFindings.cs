@@ -27,7 +27,7 @@ internal static class BacklogFindings
         if (
             FindMedian(status, static health => health.OldestWork) is { } work
             && work.AgeSeconds >= minSeconds
-            && work.AgeSeconds != held?.AgeSeconds
+            && (held is null || work.AgeSeconds > held.AgeSeconds + WarningSeconds) // held work is old too
         )
         {
             yield return new(

@@ -81,9 +81,9 @@ internal sealed class MigrationParameter
         if ((members.Find(_key!) ?? members.Find(_field.Name ?? _key!)) is { } value)
             return value;
 
-        // The grain was last written before the member got its id, or before it existed.
+        // The grain was last written before the member existed, or while it had another key.
         var retired = new SchemaStore(transaction.State, transaction.Classes).FindRetired(_grain, _owner!.Type, _key!);
-        foreach (var former in retired?.Children ?? [])
+        foreach (var former in retired?.Children.Prepend(retired) ?? [])
         {
             if (members.Find(former.Key) is { } older)
                 return older;
@@ -107,7 +107,7 @@ internal sealed class MigrationParameter
             return _parameter.DefaultValue;
         if (_field is not null)
             throw new OperationRejectedException(
-                $"{what} has no stored value, and no constant default. Give that parameter a default value"
+                $"{what} has no stored value, and the schema has no constant default for it. Give that parameter the value of the old initializer as its default"
             );
         // Neither an empty collection nor a state that an upgrade has added is stored.
         return CanBePaged && _codec.Type.GetConstructor([]) is null

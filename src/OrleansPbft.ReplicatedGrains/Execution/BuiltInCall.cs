@@ -123,6 +123,10 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         var work = new Reminders(transaction.State).FindWorkOf(path);
         if (stored is null && work is null)
             return Write<object?>(null);
+        if (grain.Version > 0 && work is { Held: [_, ..] held } && grain.FindMigration(new(stored)) is { } migration)
+            throw new PbftMigrationPendingException(
+                $"{MigrationInvocation.Refuse(path, migration).Message} Held for it: {string.Join(", ", held.Select(static one => $"{one.Method} waits for {one.WaitsFor}").Distinct())}."
+            );
         var state = new StateView(transaction, call.Call).ToJson(grain, path, stored);
         var reserved = transaction.Relay is null
             ? 0

@@ -138,24 +138,26 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     public void RunReminders()
     {
         const int MaxItems = 100_000;
-        string? problem = null;
+        OperationRejectedException? firstFailure = null;
         string? difference = null;
         var isDue = true;
         for (var items = 0; isDue && items <= MaxItems; items++)
         {
             var result = Run(GrainCall.Remind.Encode(), Client, isOrdered: true, import: null, out var found);
             difference = found ?? difference;
-            if (_first.Failure is OperationRejectedException failure)
-                problem ??= GrainClient.SplitDetails(failure.Message).Message;
+            firstFailure ??= _first.Failure as OperationRejectedException;
             isDue = !result.Data.Span.SequenceEqual("false"u8);
         }
 
+        LastFailure = firstFailure?.InnerException ?? firstFailure;
         if (difference is not null)
             throw new ReplicasDisagreeException(difference);
-        if (problem is not null || isDue)
+        if (firstFailure is not null || isDue)
             throw new PbftOperationException(
                 ExecutionStatus.Rejected,
-                problem ?? "Reminders or one-way calls cause each other without end."
+                GrainClient
+                    .SplitDetails(firstFailure?.Message ?? "Reminders or one-way calls cause each other without end.")
+                    .Message
             );
     }
 

@@ -415,6 +415,8 @@ public sealed class DoctorTests
     [Theory]
     [InlineData("work-late", 59, null)]
     [InlineData("work-late", 60, "The oldest scheduled work has waited for 60 s: Pay.")]
+    [InlineData("work-held", 59, null)]
+    [InlineData("work-held", 60, "Scheduled work has been held for 60 s: Pay.")]
     [InlineData("outbox-late", 59, null)]
     [InlineData("outbox-late", 600, "The oldest request of the outbox has waited for 10 min: Pay.")]
     public void The_median_age_of_waiting_work_is_shown_and_reported_from_a_minute(string code, int age, string? cause)
@@ -434,7 +436,12 @@ public sealed class DoctorTests
             var health = Healthy(id).Health!;
             return Healthy(id) with
             {
-                Health = code == "work-late" ? health with { OldestWork = work } : health with { OldestRequest = work },
+                Health = code switch
+                {
+                    "work-late" => health with { OldestWork = work },
+                    "work-held" => health with { OldestWork = work, OldestHeld = work },
+                    _ => health with { OldestRequest = work },
+                },
             };
         }
     }

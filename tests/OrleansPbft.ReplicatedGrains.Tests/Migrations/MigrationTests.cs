@@ -73,7 +73,10 @@ public sealed class MigrationTests
         await Member(old, 1).Remind();
         var tester = Upgrade<Split>(old);
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var (failure, cause) = (Assert.Throws<PbftOperationException>(tester.RunReminders), tester.LastFailure);
+        var refusal = Assert.Throws<PbftMigrationPendingException>(() =>
+            tester.Run(GrainCall.GetState("ClubMember", "1"), isReadOnly: true)
+        );
         var status = await StatusAsync(tester);
         var page = await FindAsync(tester, "Euclid");
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
@@ -87,6 +90,13 @@ public sealed class MigrationTests
         Assert.Equal(
             new("1", 1, "ClubMember.SplitName failed with IndexOutOfRangeException."),
             Assert.Single(status.Failures)
+        );
+        Assert.StartsWith("ClubMember/1: ", failure.Message, StringComparison.Ordinal);
+        Assert.IsType<IndexOutOfRangeException>(cause);
+        Assert.Contains(
+            "Held for it: ReceiveReminder waits for the migration 1",
+            refusal.Message,
+            StringComparison.Ordinal
         );
         Assert.Equal((0, 1), (page.Keys.Count, page.Unindexed));
         Assert.IsType<PbftMigrationPendingException>(unknown.InnerException);

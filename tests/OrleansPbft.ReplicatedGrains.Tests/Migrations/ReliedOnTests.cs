@@ -88,9 +88,16 @@ public sealed class ReliedOnTests
         var added = Upgrade<Limits<Numbered>>(old);
         await DescribeAsync(added, "a");
 
+        await added.GetGrain<ICustomer>("b").Set(6);
+
+        var removals = Assert.Throws<InvalidDataException>(() =>
+            new ReplicatedGrainTester(typeof(MigratedLimits)).Import(added.Export())
+        );
         var tester = Upgrade<MigratedLimits>(added);
 
-        Assert.Equal("5 of 500", await DescribeAsync(tester, "a"));
+        Assert.Contains("have had its default (500)", removals.Message, StringComparison.Ordinal);
+        Assert.Equal("6 of 500 6", await DescribeAsync(tester, "b"));
+        Assert.Equal("5 of 500 5", await DescribeAsync(tester, "a"));
     }
 
     private static Task<string> DescribeAsync(ReplicatedGrainTester tester, string key) =>
@@ -158,8 +165,11 @@ public sealed class ReliedOnTests
         public Task<string> Describe() => Task.FromResult(State.Text);
 
         [Migration(1)]
-        private void Summarize([FromField(0, State = "state")] int value, [FromField(1, State = "state")] int limit) =>
-            State.Text = $"{value} of {limit}";
+        private void Summarize(
+            [FromField(0, State = "state")] int value,
+            [FromField(1, State = "state")] int limit,
+            [FromField("Value", State = "state")] int byName = 0
+        ) => State.Text = $"{value} of {limit} {byName}";
     }
 
     internal class Wallet([PersistentState("first")] IPersistentState<Zero> first) : ReplicatedGrain, ICustomer

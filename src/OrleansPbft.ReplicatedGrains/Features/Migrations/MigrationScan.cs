@@ -165,7 +165,10 @@ internal sealed record MigrationScan(
             call.State.RollbackTo(savepoint);
             call.Steps += GrainPrices.StepsPerFailure;
             if (call.Ordered!.WaitsFor is null) // for example, for the migration of a grain that this one calls
-                call.Runner.Observer?.OnFailed($"The migration {step.Path}.{step.Name}", failure);
+                call.Runner.Observer?.OnFailed(
+                    $"The migration {step}",
+                    new OperationRejectedException($"{step.Path}: {failure.Message}", failure.InnerException ?? failure)
+                );
             return GrainFailure.Shorten(
                 GrainClient.SplitDetails(failure.Message).Message,
                 GrainOperation.MaxTracedErrorChars

@@ -6,7 +6,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Name">The name of its <see cref="Removal"/>. Several keys can share one.</param>
 /// <param name="Owner">The class that retires a member, or else <see cref="RetiredValues.States"/> or <see cref="RetiredValues.Events"/>.</param>
 /// <param name="Former">The name that the key had in the earlier code; null if that is unknown.</param>
-internal sealed record Retirement(string Name, object Owner, string Key, string? Former = null)
+/// <param name="Default">What values that lack the member have read, as in <see cref="SchemaLine.Default"/>.</param>
+internal sealed record Retirement(string Name, object Owner, string Key, string? Former = null, string? Default = null)
 {
     /// <summary>Lists the retirements of a class. A call that records a schema adds none that <see cref="Removal.BlocksCalls"/>.</summary>
     /// <param name="recorded">The schema that was compared; null if there is none.</param>
@@ -36,12 +37,14 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
                 : (isStored ? "member" : "message", $"{grain.Name}.{type.Name}");
             foreach (var key in type.All(SchemaKind.Retired).Select(static line => line.Key))
             {
+                var member = earlier.FirstOrDefault()?.Find(SchemaKind.Member, key);
                 if (earlier is [] ? isStored : earlier.Exists(old => old.Find(SchemaKind.Retired, key) is null))
                     yield return new(
                         Removal.NameOf(kind, $"{path}.{TypeMember.Normalize(key)}"),
                         type.Source!,
                         key,
-                        earlier.FirstOrDefault()?.Find(SchemaKind.Member, key)?.Name
+                        member?.Name,
+                        member?.Default
                     );
             }
         }
@@ -57,6 +60,14 @@ internal sealed record Retirement(string Name, object Owner, string Key, string?
         var former = Array.Find(keys, static one => one.Former is not null && one.Former != one.Key)?.Former;
         var effect =
             $"{(Removal.BlocksCalls(name) ? "deletes" : "hides")} {Removal.DescribeCount(count, "value", example)}.";
+        if (
+            Array.Find(keys, static one =>
+                one.Default is not (null or "null" or "false" or "0" or "\"\"" or "[]" or "{}")
+            ) is
+            { } added
+        )
+            effect +=
+                $" Values that were stored without it have had its default ({GrainFailure.Shorten(added.Default!, 40)}), and are not counted.";
         var reader = Array.Find(grain.Migrations, migration =>
             keys.Any(one => migration.Reads(one.Owner as Type, one.Key))
         );

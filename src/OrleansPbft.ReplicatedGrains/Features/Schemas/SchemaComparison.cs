@@ -510,7 +510,8 @@ internal sealed partial class SchemaComparison
         public Place Of(SchemaLine member) =>
             Step($".{member.Name}") with
             {
-                Replacement = "add a member with another name and id",
+                Replacement =
+                    "add a member with another name and id. A migration can fill that (see 'pbft docs migrations')",
             };
 
         /// <summary>Goes to an argument of a built-in type.</summary>

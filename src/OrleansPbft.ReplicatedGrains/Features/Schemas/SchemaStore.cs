@@ -88,11 +88,17 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     public int FindRemovedMigration(GrainClass grain) => GetUpdate(new(grain), RowOf(grain)).RemovedMigration;
 
     /// <summary>Finds what the schema remembers of a retired member: its name, its former keys, and its default.</summary>
+    /// <param name="key">Any key of the member, or the name that it had in the code.</param>
     public SchemaLine? FindRetired(GrainClass grain, Type owner, string key) =>
         GetUpdate(new(grain), RowOf(grain))
             .Schema?.All(SchemaKind.Class)
             .FirstOrDefault(line => owner.Equals(line.Source))
-            ?.Find(SchemaKind.Retired, key);
+            ?.All(SchemaKind.Retired)
+            .Where(line =>
+                line.Shape is not null
+                && (line.Key == key || line.Name == key || line.Find(SchemaKind.Was, key) is not null)
+            )
+            .MinBy(line => line.Key != key);
 
     /// <summary>Lists each grain type for which the current classes have <see cref="SchemaComparison.Conflicts"/>.</summary>
     public IEnumerable<(string Grain, string Conflicts)> FindConflicts() =>
