@@ -240,7 +240,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain))
         )
             return Complete(call, Done(True), (work.Path, work.Name));
-        if (new HeldWork(State).TryAppend(work, ordered.Context))
+        if (new HeldWork(State).TryAppend(call, due, work))
             return Complete(call, Done(True), (work.Path, work.Name));
         try
         {
@@ -268,7 +268,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             if (isGivenUp)
                 scheduler.GiveUp(work, error);
             else if (cause is not null)
-                new HeldWork(State).Hold(call, work, cause);
+                new HeldWork(State).Hold(call, due, work, cause);
             else
                 scheduler.Fail(work, error);
             // An index or a migration that is under way is no fault, and one that has failed is reported itself.

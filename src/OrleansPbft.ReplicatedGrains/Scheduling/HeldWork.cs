@@ -64,23 +64,39 @@ internal sealed class HeldWork(ServiceState state)
     public static string RemovalOf(ScheduledWork work) => Removal.NameOf("work", $"{work.Grain}.{work.Method}");
 
     /// <summary>Stores work that has failed for a cause that will pass.</summary>
-    public void Hold(RunningCall call, ScheduledWork work, string cause)
+    /// <param name="due">The work as it was in its queue.</param>
+    public void Hold(RunningCall call, ScheduledWork due, ScheduledWork work, string cause)
     {
         var now = call.Ordered!.Context.Timestamp;
-        _scheduled.Add(work.Held(cause, now), now);
+        _scheduled.Add(ChargeHolder(call, due, work).Held(cause, now), now);
         if (DigestOf(call.Classes, call.Runner.Settings.Removals) is var build && state.Get<string>(BuildKey) != build)
             state.Put(BuildKey, build);
     }
 
     /// <summary>Stores work behind the held work of its sender or stream and its receiver. Returns false if there is none.</summary>
-    public bool TryAppend(ScheduledWork work, in OperationContext context)
+    /// <inheritdoc cref="Hold" path="/param"/>
+    public bool TryAppend(RunningCall call, ScheduledWork due, ScheduledWork work)
     {
         if (work.Hold is not null || _scheduled.FindHeldBefore(work) is not var (first, last, lastBytes))
             return false;
         var place = last.Hold!.Place + Math.Max(lastBytes, MinItemBytes);
-        var held = work with { Hold = new(first.Hold!.Cause, place, Attempts: 0), Postponements = 0 };
-        var isFull = place - first.Hold.Place >= MaxBytes || context.IsStateFull;
-        _scheduled.Append(held.Behind(last, isFull));
+        var held = ChargeHolder(call, due, work) with
+        {
+            Hold = new(first.Hold!.Cause, place, Attempts: 0),
+            Postponements = 0,
+        };
+        var stored = held.Behind(
+            last,
+            isFull: place - first.Hold.Place >= MaxBytes || call.Ordered!.Context.IsStateFull
+        );
+        _scheduled.Append(stored);
+        if (!ReferenceEquals(stored, held) && stored.Hold!.Place == place) // the receiver may have no error handler
+            call.Runner.Observer?.OnFailed(
+                $"The {work.Describe()} {work.Path}.{work.Name}",
+                new OperationRejectedException(
+                    $"The subscriber misses this item and the next ones, because there is no room to hold them while it waits for {first.Hold.Cause}. See 'pbft docs grain-calls held-work'."
+                )
+            );
         return true;
     }
 
@@ -122,6 +138,13 @@ internal sealed class HeldWork(ServiceState state)
             state.Delete(WakeKey);
         else
             state.Put(WakeKey, key);
+    }
+
+    private ScheduledWork ChargeHolder(RunningCall call, ScheduledWork due, ScheduledWork work)
+    {
+        var holder = due.FindHolder(state);
+        call.Ordered!.ChargeTo(WorkOrigin.Parse(holder)?.Member);
+        return work with { Origin = holder };
     }
 
     /// <summary>Digests what decides whether stored work can be read, or is given up. No code of the application runs.</summary>

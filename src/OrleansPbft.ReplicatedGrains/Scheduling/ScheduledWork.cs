@@ -76,6 +76,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>False if no upgrade is to blame for a <see cref="FindLoss"/>, so that waiting would not help.</summary>
     public virtual bool WasReadable(GrainTransaction transaction) => true;
 
+    /// <summary>Who pays if this work is held. Ask the work as it was in its queue.</summary>
+    public virtual string? FindHolder(ServiceState state) => Origin;
+
     /// <summary>Returns the work that reports that this work will never run; null if the log is enough.</summary>
     public virtual ScheduledWork? GiveUp(string error) => null;
 

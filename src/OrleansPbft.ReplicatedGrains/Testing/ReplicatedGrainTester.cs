@@ -370,7 +370,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private void Restore(string lines, StateTable parsed, string[] removals)
     {
         _removals = removals;
-        _sequence = Math.Max(_sequence, TestReplica.LastPublishedIn(parsed));
+        _sequence = Math.Max(_sequence, TestReplica.LastSequenceIn(parsed));
         Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
     }
 

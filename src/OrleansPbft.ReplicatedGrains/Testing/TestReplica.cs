@@ -71,8 +71,8 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public OutboxStore Outbox => new(_service.Values);
 
-    /// <summary>The sequence number of the newest event.</summary>
-    public static long LastPublishedIn(StateTable table)
+    /// <summary>The sequence number of the newest event, waiting work or request, whose positions must not be used again.</summary>
+    public static long LastSequenceIn(StateTable table)
     {
         var store = new OrderedStore();
         store.Restore(table);
@@ -80,6 +80,8 @@ internal sealed class TestReplica : IGrainServiceObserver
         return EventLog
             .PublishersIn(values)
             .Select(log => new EventLog(values, log).Latest.Sequence)
+            .Concat(new Reminders(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence))
+            .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence))
             .DefaultIfEmpty()
             .Max();
     }

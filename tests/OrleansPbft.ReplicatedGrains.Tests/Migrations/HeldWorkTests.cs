@@ -183,6 +183,55 @@ public sealed class HeldWorkTests
         Assert.Equal("x", await LogAsync(restored, "a"));
     }
 
+    [Fact]
+    public async Task Further_held_copies_of_an_item_count_for_those_who_have_subscribed()
+    {
+        var old = await StartAsync(["a", "b", "c"], subscribers: 3);
+        var subscriber = old.Client;
+        var publisher = old.SignInAs("publisher");
+        await Sender(old).Publish("first", padding: 0);
+        await Sender(old).Publish("second", padding: 0);
+        var tester = UpgradeAfterCheck<NumericGate>(old);
+
+        Assert.Throws<PbftOperationException>(tester.RunReminders);
+
+        Assert.Equal(
+            [
+                ("a", subscriber),
+                ("a", subscriber),
+                ("b", subscriber),
+                ("b", subscriber),
+                ("c", publisher),
+                ("c", publisher),
+            ],
+            new Reminders(tester.Values).All.Select(static work =>
+                (work.Key, WorkOrigin.Parse(work.Origin)!.Value.Client)
+            )
+        );
+    }
+
+    [Fact]
+    public async Task Items_that_find_no_room_are_logged_and_a_tester_uses_no_position_twice()
+    {
+        var old = await StartAsync(["a"], subscribers: 1);
+        await Sender(old).Publish("first", padding: 0);
+        await Sender(old).Call("a", "call");
+        var tester = UpgradeAfterCheck<NumericGate>(old);
+        var waiting = new Reminders(tester.Values).All.OfType<QueuedWork>().Max(static work => work.Position.Sequence);
+        await Sender(tester).Publish("second", padding: 0);
+        var published = new Reminders(tester.Values)
+            .All.OfType<QueuedWork>()
+            .Max(static work => work.Position.Sequence);
+        while (new HeldWork(tester.Values).Oldest is null)
+            tester.PollOnce();
+        tester.IsStateFull = true;
+
+        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+
+        Assert.InRange(published, waiting + 2, long.MaxValue);
+        Assert.Contains("misses this item", failure.Message, StringComparison.Ordinal);
+    }
+
     private static IDispatcher Sender(ReplicatedGrainTester tester) => tester.GetGrain<IDispatcher>("sender");
 
     private static Task<string> LogAsync(ReplicatedGrainTester tester, string key) => tester.GetGrain<IGate>(key).Log();

@@ -25,7 +25,7 @@ internal sealed record SchemaUpdate(
     /// <inheritdoc cref="SchemaComparison.RemovedMigration"/>
     public int RemovedMigration { get; init; }
 
-    /// <summary>True if an observer or a callback is gone, or reads another type.</summary>
+    /// <summary>True if an observer or a callback is gone or reads another type, or if a new observer may take the place of the only one.</summary>
     public bool ChangesReaders { get; init; }
 
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
@@ -267,7 +267,12 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
                 MessageRisks = comparison.MessageRisks,
                 Schema = schema,
-                ChangesReaders = recorded is not null && ReadersOf(recorded).Except(ReadersOf(schema)).Any(),
+                ChangesReaders =
+                    recorded is not null
+                    && (
+                        ReadersOf(recorded).Except(ReadersOf(schema)).Any()
+                        || recorded.All(SchemaKind.Observer).Count() != schema.All(SchemaKind.Observer).Count()
+                    ),
                 RemovedMigration = comparison.RemovedMigration,
             };
         }

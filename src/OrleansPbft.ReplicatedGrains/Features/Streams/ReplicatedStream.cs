@@ -113,10 +113,10 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         if (subscription.OnNext is { } callback)
             grain.Transaction.UseSchema(grain.Class, new(SchemaKind.Callback, callback));
         var subscriptions = new Subscriptions(grain.Transaction.State);
-        var caller = grain.Transaction.StoredCaller;
+        var (caller, origin) = (grain.Transaction.StoredCaller, grain.Transaction.Origin);
         if ((isResumed || caller is null) && subscriptions.Find(Path, grain.Path) is { } earlier)
-            caller = earlier.Caller;
-        subscriptions.Set(Path, grain.Path, subscription with { Caller = caller });
+            (caller, origin) = (earlier.Caller, earlier.Origin);
+        subscriptions.Set(Path, grain.Path, subscription with { Caller = caller, Origin = origin });
         return Task.FromResult<StreamSubscriptionHandle<T>>(new ReplicatedSubscription<T>(Path));
     }
 

@@ -66,6 +66,14 @@ internal sealed record StreamItem(
             && grain.Callbacks.FindInput(onNext) is null
         );
 
+    /// <remarks>
+    /// The publisher has paid for one copy, which goes on to the last subscriber. Otherwise 500 subscribers that cannot
+    /// run could fill the publisher's share of the quota.
+    /// </remarks>
+    public override string? FindHolder(ServiceState state) =>
+        (FindSuccessor(state) is null ? null : new Subscriptions(state).Find(StreamPath.Parse(Name), Path)?.Origin)
+        ?? Origin;
+
     public override ScheduledWork? FindSuccessor(ServiceState state) => new Subscriptions(state).NextDelivery(this);
 
     public override ScheduledWork OnDequeued(ServiceState state) => this with { SubscribersAsOf = null };

@@ -12,7 +12,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Caller">
 /// The caller that made the subscription, whose right to read is checked for each item; null if there was no caller.
 /// </param>
-internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null)
+/// <param name="Origin">The <see cref="ScheduledWork.Origin"/> of the call that made the subscription.</param>
+internal sealed record Subscription(string? OnNext, string? OnError, StoredCaller? Caller = null, string? Origin = null)
 {
     /// <summary>Describes why a class cannot receive the items; null if it can.</summary>
     /// <inheritdoc cref="GrainCallbacks.Get" path="/exception"/>
