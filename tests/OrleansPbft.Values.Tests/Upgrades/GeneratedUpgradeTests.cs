@@ -6,9 +6,6 @@ namespace OrleansPbft.Values.Tests.Upgrades;
 /// </summary>
 public sealed class GeneratedUpgradeTests(ITestOutputHelper output) : IDisposable
 {
-    private const string SeedVariable = "PBFT_UPGRADE_SEED";
-    private const string CountVariable = "PBFT_UPGRADE_SEEDS";
-
     /// <summary>So many seeds share one run of the compiler. They are also enough for each case to occur.</summary>
     private const int SeedsPerAssembly = 24;
 
@@ -19,18 +16,15 @@ public sealed class GeneratedUpgradeTests(ITestOutputHelper output) : IDisposabl
     [Fact]
     [Trait("Category", "Long")]
     public Task Upgrades_keep_every_value_or_are_refused() =>
-        Read(SeedVariable) is { } seed ? RunAsync([seed]) : SweepAsync(first: 1, SeedsPerAssembly);
+        Seeds.Chosen is { } seed ? RunAsync([seed]) : SweepAsync(first: 1, SeedsPerAssembly);
 
     [Fact]
     [Trait("Category", "Nightly")]
     [Trait("Category", "Sweep")]
     public Task Upgrades_keep_every_value_or_are_refused_with_new_seeds() =>
-        SweepAsync(Random.Shared.Next(1_000_000_000), Read(CountVariable) ?? 20 * SeedsPerAssembly);
+        SweepAsync(Random.Shared.Next(1_000_000_000), Seeds.OfSweep);
 
     public void Dispose() => _folder.Delete(recursive: true);
-
-    private static int? Read(string variable) =>
-        Environment.GetEnvironmentVariable(variable) is { Length: > 0 } number ? int.Parse(number) : null;
 
     private async Task SweepAsync(int first, int count)
     {
@@ -60,16 +54,13 @@ public sealed class GeneratedUpgradeTests(ITestOutputHelper output) : IDisposabl
             var run = new UpgradeRun(versions, assembly, _occurred);
             if (await Record.ExceptionAsync(run.RunAsync) is not { } failure)
                 continue;
-            failures.Add($"{SeedVariable}={versions[0].Seed}: {failure.Message}");
-            output.WriteLine($"{SeedVariable}={versions[0].Seed}\n{string.Join('\n', run.Log)}\n{failure}\n");
+            failures.Add($"{Seeds.Variable}={versions[0].Seed}: {failure.Message}");
+            output.WriteLine($"{Seeds.Variable}={versions[0].Seed}\n{string.Join('\n', run.Log)}\n{failure}\n");
             if (seeds.Length == 1)
                 output.WriteLine(SourceOf(versions));
         }
 
-        if (failures is not [])
-            Assert.Fail(
-                $"{failures.Count} of {seeds.Length} seeds failed. The output has their versions and calls.\n{string.Join('\n', failures)}"
-            );
+        Seeds.RequireNone(failures, seeds.Length);
     }
 
     private static string SourceOf(IEnumerable<AppVersion> versions) =>

@@ -1,0 +1,162 @@
+using System.Text.RegularExpressions;
+using OrleansPbft.Core;
+
+namespace OrleansPbft.Values.Tests.Upgrades;
+
+/// <summary>One piece of work for one receiver.</summary>
+/// <param name="Text">Its value, which only the items of one publication share. The ending says what the receiver does.</param>
+/// <param name="Source">The sender or the stream within which it keeps its order; null if it has no order.</param>
+/// <param name="Method">The method whose name it stores, or else empty.</param>
+/// <param name="Silo">The key that has caused it.</param>
+internal sealed record Piece(WorkKind Kind, string Text, string Receiver, string? Source, string Method, int Silo)
+{
+    public Instant Due { get; init; }
+
+    /// <summary>The request of the outbox, until it is answered.</summary>
+    public Guid? Request { get; set; }
+
+    /// <summary>True for an item if its subscription has had a revoked key while the item waited.</summary>
+    public bool WasForbidden { get; set; }
+
+    /// <summary>What its receiver logs.</summary>
+    public string Entry => $"{Text} {Kind}{(Kind == WorkKind.AuthorizedOneWay ? $" {WorkCluster.NameOf(Silo)}" : "")}";
+
+    public override string ToString() => $"{Kind} {Text} for {Receiver}";
+}
+
+/// <summary>Accounts for each piece of work: it is done, it waits, or it was reported.</summary>
+internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurred)
+{
+    private readonly Dictionary<string, int> _entriesSeen = [];
+
+    /// <summary>The pieces that are neither done nor reported, oldest first.</summary>
+    public List<Piece> Waiting { get; } = [];
+
+    /// <summary>The explicit subscriptions, by receiver.</summary>
+    public SortedDictionary<string, (string Method, int Silo)> Subscriptions { get; } = new(StringComparer.Ordinal);
+
+    /// <summary>The pieces that the last check has seen. Later ones are held, and given up only when they are tried again.</summary>
+    public List<Piece> Checked { get; set; } = [];
+
+    /// <summary>The keys before this one are revoked.</summary>
+    public int FirstValidSilo { get; set; }
+
+    public bool IsBlocked(string receiver) => cluster.Version.IsBroken && receiver == WorkVersion.Fragile;
+
+    public bool CanRead(WorkVersion version) =>
+        Waiting.TrueForAll(piece => version.Has(piece.Method))
+        && Subscriptions.Values.All(subscription => version.Has(subscription.Method));
+
+    /// <summary>
+    /// Compares the pieces with the receivers' logs, the stored work and the reports. It reads an export, because a call
+    /// would migrate its grain, or be refused.
+    /// </summary>
+    public void Account()
+    {
+        var lines = cluster.Export().Split('\n');
+        foreach (var piece in Waiting.Where(static piece => piece.Kind == WorkKind.ExplicitItem))
+            piece.WasForbidden |= IsRevoked(piece);
+        foreach (var line in lines)
+        {
+            if (ReceiverKey().Match(line) is not { Success: true, Groups: [_, { Value: var receiver }] })
+                continue;
+            var entries = LogEntry().Matches(line);
+            foreach (var entry in entries.Skip(_entriesSeen.GetValueOrDefault(receiver)))
+                Arrive(receiver, entry.Groups[1].Value);
+            _entriesSeen[receiver] = entries.Count;
+        }
+
+        var stored = Array.FindAll(lines, WorkKey().IsMatch);
+        foreach (var piece in Waiting.ToArray())
+        {
+            if (Array.Find(stored, line => line.Contains(piece.Text, StringComparison.Ordinal)) is not { } row)
+                RequireReport(piece);
+            else if (row.Contains("the index Receiver.Length", StringComparison.Ordinal))
+                occurred.Add($"{piece.Kind} waits for an index");
+        }
+
+        cluster.Reports.Clear();
+    }
+
+    /// <summary>Once no work is due, each piece that still waits needs a cause, or must be behind a piece that has one.</summary>
+    public void RequireCauses()
+    {
+        foreach (var piece in Waiting)
+        {
+            var cause =
+                piece.Request is not null ? "its answer"
+                : piece.Due > cluster.Now ? "its time"
+                : IsBlocked(piece.Receiver) ? "its grain's migration"
+                : cluster.Version.IsBroken && piece.Text.EndsWith(".call", StringComparison.Ordinal)
+                    ? "another grain's migration"
+                : !IsReadable(piece) && !(IsGivenUp(piece) && Checked.Contains(piece)) ? "its method"
+                : FindEarlier(piece) is not null ? "earlier work"
+                : null;
+            Assert.True(cause is not null, $"{piece} still waits, without a cause.");
+            occurred.Add($"{piece.Kind} waits for {cause}");
+        }
+    }
+
+    private void Arrive(string receiver, string entry)
+    {
+        // The error handler is called in place of the first item that waits.
+        var isError = entry == $"error {WorkKind.ExplicitItem}";
+        var piece = Waiting.Find(piece =>
+            piece.Receiver == receiver && (isError ? piece.Kind == WorkKind.ExplicitItem : piece.Entry == entry)
+        );
+        Assert.True(piece is not null, $"{receiver} has got ({entry}), which was not waiting.");
+        Assert.True(FindEarlier(piece) is null, $"{piece} has overtaken {FindEarlier(piece)}.");
+        Assert.True(piece.Request is null && piece.Due <= cluster.Now, $"{piece} has run too early.");
+        if (isError)
+            Assert.True(piece.WasForbidden, $"{piece} has become an error, although its key is not revoked.");
+        else
+            Assert.False(IsRevoked(piece), $"{piece} has run with a revoked key.");
+        Waiting.Remove(piece);
+        occurred.Add($"{piece.Kind} is {(isError ? "refused" : "done")}");
+    }
+
+    private void RequireReport(Piece piece)
+    {
+        var name = $"Receiver/{piece.Receiver}.{piece.Method}";
+        var isRefused = piece.Kind == WorkKind.AuthorizedOneWay && IsRevoked(piece);
+        var report = cluster.Reports.Find(report =>
+            (IsGivenUp(piece) && report.Contains($"{name}, which is given up", StringComparison.Ordinal))
+            || (isRefused && report.Contains($"{name}: ", StringComparison.Ordinal))
+        );
+        Assert.True(report is not null, $"{piece} is lost. The reports are: {string.Join(" | ", cluster.Reports)}");
+        cluster.Reports.Remove(report);
+        Waiting.Remove(piece);
+        occurred.Add($"{piece.Kind} is {(IsGivenUp(piece) ? "given up" : "refused")}");
+    }
+
+    /// <summary>Finds an older piece that must be done first.</summary>
+    private Piece? FindEarlier(Piece piece) =>
+        Waiting
+            .TakeWhile(other => other != piece)
+            .FirstOrDefault(other =>
+                piece.Source is not null && (other.Source, other.Receiver) == (piece.Source, piece.Receiver)
+            );
+
+    private bool IsReadable(Piece piece) =>
+        cluster.Version.Has(piece.Kind == WorkKind.ExplicitItem ? Subscriptions[piece.Receiver].Method : piece.Method);
+
+    private bool IsGivenUp(Piece piece) =>
+        !IsReadable(piece) && cluster.Removals.Contains($"work:Receiver.{piece.Method}");
+
+    private bool IsRevoked(Piece piece) =>
+        piece.Kind switch
+        {
+            WorkKind.AuthorizedOneWay => piece.Silo < FirstValidSilo,
+            WorkKind.ExplicitItem => Subscriptions[piece.Receiver].Silo < FirstValidSilo,
+            _ => false,
+        };
+
+    [GeneratedRegex("\"key\":\"Receiver/(\\w)\"")]
+    private static partial Regex ReceiverKey();
+
+    [GeneratedRegex("\"key\":\"~(due|outbox)/")]
+    private static partial Regex WorkKey();
+
+    [GeneratedRegex(@"\(([^()]*)\)")]
+    private static partial Regex LogEntry();
+}
