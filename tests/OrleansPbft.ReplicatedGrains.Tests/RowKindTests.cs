@@ -10,8 +10,8 @@ public sealed partial class RowKindTests
     [Fact]
     public void Each_prefix_is_spelled_once_in_the_product_and_has_a_kind()
     {
-        // These name logs and subjects of histories, and so are only a later part of keys.
-        string[] names = ["~changes", "~names", "~observers", "~stream:"];
+        // These name logs and subjects of histories, and so are only a later part of keys. Inherited keys are in another table.
+        string[] names = ["~changes", "~inherited/", "~names", "~observers", "~stream:"];
         string[] folders = ["src", "client"];
 
         var spelled = folders

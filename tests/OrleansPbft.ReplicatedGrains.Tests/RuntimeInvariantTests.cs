@@ -100,8 +100,8 @@ public sealed class RuntimeInvariantTests
         var state = _grains.Service.Values;
         var scheduled = new Reminders(state);
         var empty = state.Save();
-        var length = ServiceState.MaxBytes - 4096;
-        for (var step = 2048; step > 0; step /= 2)
+        var length = ServiceState.MaxBytes - (16 << 10);
+        for (var step = 8 << 10; step > 0; step /= 2)
         {
             if (Record.Exception(() => scheduled.Add(CallWith(length + step))) is not OperationRejectedException)
                 length += step;

@@ -58,10 +58,9 @@ public sealed class SkippedMemberTests
     }
 
     [Theory]
-    [InlineData("null false 0 0.00 -0 \"\" [] {} {\"$base64\":\"\"}", null)]
-    [InlineData("true 1 -1 256 0.01 1e-30 \"0\" [0] {\"a\":0} {\"$base64\":\"AA==\"}", "added")]
-    public void Null_false_zero_and_empty_are_no_values(string values, string? expected) =>
-        Assert.All(values.Split(' '), json =>
+    [InlineData("null", null)]
+    [InlineData("false 0 0.00 \"\" [] {} true 1 \"0\" [0] {\"a\":0} {\"$base64\":\"AA==\"}", "added")]
+    public void Only_null_is_no_value(string values, string? expected) => Assert.All(values.Split(' '), json =>
         {
             var skipped = new SkippedMembers();
             RemoteGrainFactory

@@ -56,13 +56,15 @@ internal sealed class GrainMigration
 
     /// <summary>Reads the arguments for a grain's next page.</summary>
     /// <param name="page">Where the page begins; null for the first page.</param>
+    /// <param name="cutsFields">False to read all that is left of a list in a field or a state at once.</param>
     /// <returns>The arguments, and where the page after them begins; null if there is none.</returns>
     /// <exception cref="OperationRejectedException">A stored value does not fit its parameter.</exception>
     public (object?[] Arguments, MigrationCursor? Next) ReadArguments(
         GrainTransaction transaction,
         GrainPath path,
         GrainRecord record,
-        MigrationCursor? page
+        MigrationCursor? page,
+        bool cutsFields = true
     )
     {
         if (page is not null && page.Source != _parameters.FirstOrDefault()?.Source)
@@ -91,7 +93,10 @@ internal sealed class GrainMigration
             {
                 stored = parameter.FindStored(transaction, record);
                 if (index == 0 && stored is { } whole && (_attribute.PageSize > 0 || page is not null))
-                    (stored, next) = (page ?? new(parameter.Source)).ReadElements(whole, _attribute.PageSize);
+                    (stored, next) = (page ?? new(parameter.Source)).ReadElements(
+                        whole,
+                        cutsFields ? _attribute.PageSize : 0
+                    );
             }
 
             arguments[index] = parameter.Read(transaction, stored, $"The argument {parameter.Name} of the {this}");
@@ -107,7 +112,7 @@ internal sealed class GrainMigration
         var page = _grain.FindMigration(record) == this ? record.Page : null;
         do
         {
-            page = ReadArguments(transaction, path, record, page).Next;
+            page = ReadArguments(transaction, path, record, page, cutsFields: false).Next;
         } while (page is not null);
     }
 

@@ -77,7 +77,10 @@ internal sealed class MigrationParameter
         var stored = _state is null ? record.Find(GrainRecord.Fields) : record.FindState(_state);
         if (_field is null)
             return stored;
-        var members = new GrainRecord(stored is { Span: not [MessagePackCode.Nil] } ? stored : null);
+        // Loading the record was charged. More would keep the largest records from being migrated.
+        var members = GrainMeter.Paused(() =>
+            new GrainRecord(stored is { Span: not [MessagePackCode.Nil] } ? stored : null)
+        );
         if ((members.Find(_key!) ?? members.Find(_field.Name ?? _key!)) is { } value)
             return value;
 

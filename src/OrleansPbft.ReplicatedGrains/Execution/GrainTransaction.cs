@@ -120,7 +120,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     public ScheduledWork? Work { get; private set; }
 
     /// <summary>True while a <see cref="MigrationInvocation"/> runs, with the calls that it makes.</summary>
-    public bool IsMigrating { get; private set; }
+    public bool IsMigrating => Migrating is not null;
+
+    /// <summary>The class of the innermost running <see cref="MigrationInvocation"/>; null for none.</summary>
+    public GrainClass? Migrating { get; private set; }
 
     /// <summary>By default a cache of this transaction alone, which therefore never has a hit.</summary>
     public DecodedStateCache DecodedStates
@@ -287,15 +290,15 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// <summary>Runs a step of a migration, which must not depend on whose call has happened to reach the grain first.</summary>
     public void RunWithoutCaller(MigrationInvocation step)
     {
-        var outer = (Caller, User, Relay, IsMigrating);
-        (Caller, User, Relay, IsMigrating) = (null, null, null, true);
+        var outer = (Caller, User, Relay, Migrating);
+        (Caller, User, Relay, Migrating) = (null, null, null, step.Class);
         try
         {
             _calls.Run(step);
         }
         finally
         {
-            (Caller, User, Relay, IsMigrating) = outer;
+            (Caller, User, Relay, Migrating) = outer;
         }
     }
 

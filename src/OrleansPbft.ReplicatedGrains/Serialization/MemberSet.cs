@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Text;
-using MessagePack;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -95,21 +94,6 @@ internal abstract class MemberSet
             );
     }
 
-    /// <summary>False if the next value is null, false, zero or empty.</summary>
-    protected static bool HasValue(MessagePackReader next) =>
-        next.NextMessagePackType switch
-        {
-            MessagePackType.Nil => false,
-            MessagePackType.Boolean => next.ReadBoolean(),
-            MessagePackType.Integer => next.NextCode != 0,
-            MessagePackType.Extension => StoredForm.ReadNumberText(ref next).ContainsAnyExcept("-0."u8),
-            MessagePackType.String => !StoredForm.ReadUtf8(ref next).IsEmpty,
-            MessagePackType.Binary => !StoredForm.ReadBytes(ref next).IsEmpty,
-            MessagePackType.Array => next.ReadArrayHeader() > 0,
-            MessagePackType.Map => next.ReadMapHeader() > 0,
-            _ => true,
-        };
-
     /// <summary>Makes a flag for each member, and sets the first flags.</summary>
     protected bool[] FlagFirst(int count)
     {
@@ -202,7 +186,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                 if (index == DiscriminatorIndex && ++discriminators > 1)
                     throw new CodecException($"has the member '{Discriminator}' twice.");
                 hasUnknown |= index == UnknownIndex;
-                if (index == UnknownIndex && dropped is null && HasValue(decoder.Pack.CreatePeekReader()))
+                // Even false and 0 are values, because the member's default may be another.
+                if (index == UnknownIndex && dropped is null && !decoder.Pack.IsNil)
                     dropped = ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key);
                 StoredForm.Skip(ref decoder.Pack);
                 continue;

@@ -154,8 +154,8 @@ internal sealed class GrainRecord
         var stored = Find(member)!.Value;
         if (source is not { Span: not [MessagePackCode.Nil] } || stored.Span is [MessagePackCode.Nil])
             return;
-        var target = new GrainRecord(stored);
-        foreach (var (key, bytes) in new GrainRecord(source).Members.Where(one => keys.Contains(one.Name)))
+        var (target, earlier) = GrainMeter.Paused(() => (new GrainRecord(stored), new GrainRecord(source))); // both were charged
+        foreach (var (key, bytes) in earlier.Members.Where(one => keys.Contains(one.Name)))
             target.Set(key, bytes);
         if (target._hasChanged)
             Set(member, Join(target._members));

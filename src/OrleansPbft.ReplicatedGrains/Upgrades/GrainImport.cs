@@ -17,6 +17,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options) : IGrainImport
 {
+    /// <summary>A larger record is not parsed again for each entry of its collections.</summary>
+    private const int MinLargeRecordBytes = 16 << 10;
+
+    private readonly Dictionary<(GrainPath, string), CollectionHeader?> _headers = [];
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
     private readonly RetiredValues _retired = new();
@@ -308,14 +312,22 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
     }
 
+    private CollectionHeader? FindHeader(GrainPath owner, string name)
+    {
+        if (_headers.TryGetValue((owner, name), out var header))
+            return header;
+        var record = State.FindBytes($"{owner}");
+        header = new GrainRecord(record).Find(CollectionHeader.MemberOf(name)) is { } stored
+            ? CollectionHeader.Parse(stored)
+            : null;
+        return record?.Length > MinLargeRecordBytes ? _headers[(owner, name)] = header : header;
+    }
+
     private string? FindProblem(StoredStateCheck check, ValueLocation entry, ReadOnlyMemory<byte> bytes)
     {
         if (entry is not { Grain: var owner, Collection: { } name, IsClearing: false })
             return "it is not the key of an entry of a collection.";
-        return
-            new GrainRecord(State.FindBytes($"{owner}")).Find(CollectionHeader.MemberOf(name)) is { } stored
-            && CollectionHeader.Parse(stored) is var header
-            && header.Id == entry.CollectionId
+        return FindHeader(owner, name) is { } header && header.Id == entry.CollectionId
             ? check.FindLoss(owner, name, header, entry.Text, bytes)
             : $"the line of {owner} has no collection '{name}' with the id {entry.CollectionId}.";
     }

@@ -425,7 +425,7 @@ public sealed class DoctorTests
 
         AssertWarning(DoctorCommand.Describe(status), code, cause);
         Assert.Contains(
-            cause ?? "has waited for 59 s: Pay.",
+            cause ?? " for 59 s: Pay.",
             StatusView.Describe(status, new(TextReader.Null, TextWriter.Null, TextWriter.Null)).Text,
             StringComparison.Ordinal
         );

@@ -211,25 +211,31 @@ public sealed class HeldWorkTests
     }
 
     [Fact]
-    public async Task Items_that_find_no_room_are_logged_and_a_tester_uses_no_position_twice()
+    public async Task Items_that_find_no_room_are_logged()
     {
         var old = await StartAsync(["a"], subscribers: 1);
         await Sender(old).Publish("first", padding: 0);
-        await Sender(old).Call("a", "call");
         var tester = UpgradeAfterCheck<NumericGate>(old);
-        var waiting = new Reminders(tester.Values).All.OfType<QueuedWork>().Max(static work => work.Position.Sequence);
+        Assert.Throws<PbftOperationException>(tester.RunReminders);
         await Sender(tester).Publish("second", padding: 0);
-        var published = new Reminders(tester.Values)
-            .All.OfType<QueuedWork>()
-            .Max(static work => work.Position.Sequence);
-        while (new HeldWork(tester.Values).Oldest is null)
-            tester.PollOnce();
         tester.IsStateFull = true;
 
         var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
 
-        Assert.InRange(published, waiting + 2, long.MaxValue);
         Assert.Contains("misses this item", failure.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_tester_does_not_use_the_positions_of_imported_work_again()
+    {
+        var old = await StartAsync(["a", "b", "c"]);
+        await Sender(old).Call("a", "first");
+        var tester = Upgrade<Gate>(old);
+
+        await Sender(tester).Call("a", "second");
+        tester.RunReminders();
+
+        Assert.Equal("first second", await LogAsync(tester, "a"));
     }
 
     private static IDispatcher Sender(ReplicatedGrainTester tester) => tester.GetGrain<IDispatcher>("sender");

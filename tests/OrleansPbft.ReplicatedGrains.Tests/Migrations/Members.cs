@@ -253,6 +253,57 @@ internal static class Members
         private void Convert([FromField(0)] DateOnly name) => _day = name;
     }
 
+    /// <summary>Follows <see cref="Costly"/>.</summary>
+    [Retired(0), Retired(1), RetiredState("payments")]
+    public sealed class ReadsPurged([FromKeyedServices("texts")] IDurableList<string> texts) : Member
+    {
+        protected override string Text => $"{texts.Count}";
+
+        [Migration(2)]
+        private void CopyAgain([FromState("payments")] List<Payment> page) =>
+            page.ForEach(payment => texts.Add(payment.Note));
+    }
+
+    [Retired(0), Retired(1), RetiredState("payments")]
+    public sealed class CountsItself : Member
+    {
+        private int _namesakes;
+
+        [Indexed]
+        public string Surname => Key;
+
+        protected override string Text => $"{_namesakes}";
+
+        [Migration(1)]
+        private void Count() => _namesakes = FindKeys<IClubMember>(nameof(Surname), ValueRange.All).Keys.Count;
+    }
+
+    public sealed class Bulky : Member
+    {
+        [Id(0)]
+        private readonly List<string> _texts = [];
+
+        protected override string Text => $"{_texts.Count}";
+
+        public override Task Join(string name, int payments)
+        {
+            _texts.Add(new('x', payments));
+            return Task.CompletedTask;
+        }
+    }
+
+    [Retired(0)]
+    public sealed class Weighed : Member
+    {
+        [Id(1)]
+        private int _chars;
+
+        protected override string Text => $"{_chars}";
+
+        [Migration(1, PageSize = 1)]
+        private void Weigh([FromField(0)] List<string> page) => _chars += page.Sum(static text => text.Length);
+    }
+
     public sealed class ReadsLiveField : Member
     {
         private string _name = "";

@@ -85,14 +85,12 @@ public sealed class MigrationScanTests
         await Assert.ThrowsAsync<ReplicasDisagreeException>(Member(tester, 1).Describe);
         Assert.Throws<ReplicasDisagreeException>(tester.RunReminders);
         Assert.Equal("alan", await Member(tester, 2).Describe()); // while the scan waits
-        for (var round = 0; round < GrainScan.MaxPostponements; round++)
+        // In the last round the scan passes the grain, and its second pass tries that grain again.
+        for (var round = 0; round <= GrainScan.MaxPostponements; round++)
         {
             tester.Time += TimeSpan.FromHours(1);
             Assert.Throws<ReplicasDisagreeException>(tester.RunReminders);
         }
-
-        tester.Time += TimeSpan.FromHours(1);
-        tester.RunReminders();
 
         var status = await StatusAsync(tester);
         Assert.Equal((false, 4), (status.IsScanning, status.Scanned));
@@ -150,12 +148,10 @@ public sealed class MigrationScanTests
         await ProjectionRig.WaitForFailureAsync(projection, "are being migrated");
         Assert.Throws<PbftOperationException>(tester.RunReminders);
 
-        Assert.Equal(1, await ProjectionRig.WaitAsync(projection));
+        Assert.Equal(2, await ProjectionRig.WaitAsync(projection)); // the state, and the collection that it may fill
         Assert.Contains("TEA", Labels());
-        Assert.Contains(
-            "migration 1 has failed",
-            rig.Query(static database => database.Set<RefusedRow>().Single().Reason),
-            StringComparison.Ordinal
+        Assert.All(rig.Query(static database => database.Set<RefusedRow>().ToList()), static row =>
+            Assert.Contains("migration 1 has failed", row.Reason, StringComparison.Ordinal)
         );
 
         (tester, projection) = await UpgradeAsync<Tolerant>(tester);

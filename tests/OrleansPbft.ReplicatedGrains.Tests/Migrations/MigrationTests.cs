@@ -240,6 +240,67 @@ public sealed class MigrationTests
         Assert.Equal("Ada Lovelace", await Member(tester, 0).Describe());
     }
 
+    [Fact]
+    public async Task A_migration_cannot_read_what_an_earlier_upgrade_has_retired()
+    {
+        var tester = Upgrade<Costly>(await StoreAsync("small"));
+        tester.RunReminders();
+
+        var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<ReadsPurged>(tester));
+
+        Assert.Contains(
+            "reads 'payments', which an earlier version has retired",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_migration_cannot_query_an_index_of_its_own_class()
+    {
+        var tester = Upgrade<CountsItself>(await StoreAsync("Ada", "Alan"));
+
+        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+
+        Assert.Contains("A migration cannot query", failure.Message, StringComparison.Ordinal);
+        Assert.Equal(2, (await StatusAsync(tester)).Failed);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_grain_with_very_many_pages_keeps_no_other_grain_waiting()
+    {
+        var old = await StoreAsync("huge", "large");
+        for (var calls = 0; calls < 6; calls++)
+            await Member(old, 0).Join("huge", 1000);
+        await Member(old, 1).Join("large", 120);
+        var tester = Upgrade<Paged>(old);
+
+        while ((await StatusAsync(tester)).IsScanning)
+            tester.PollOnce();
+        var other = await Member(tester, 1).Describe();
+        await Assert.ThrowsAsync<PbftMigrationPendingException>(Member(tester, 0).Describe);
+        tester.RunReminders();
+
+        Assert.Equal("large 120 120 True", other);
+        Assert.Equal("6120", await tester.GetGrain<IClubTill>("till").Describe());
+        Assert.Equal(0, (await StatusAsync(tester)).Failed);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_field_that_nearly_fills_its_record_can_be_migrated()
+    {
+        var old = new ReplicatedGrainTester(typeof(Bulky));
+        for (var calls = 0; calls < 20; calls++)
+            await Member(old, 0).Join("", payments: 400_000);
+        var tester = Upgrade<Weighed>(old);
+
+        tester.RunReminders();
+
+        Assert.Equal("8000000", await Member(tester, 0).Describe());
+    }
+
     [Theory]
     [InlineData(typeof(ReadsLiveField), "does not retire")]
     [InlineData(typeof(ReadsNothing), "needs [FromField] or [FromState]")]

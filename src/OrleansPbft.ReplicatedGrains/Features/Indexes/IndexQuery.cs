@@ -76,8 +76,16 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
 
     private IndexStatus RequireReady(GrainIndex index)
     {
+        if (transaction.Migrating == grain)
+            throw transaction.Budget.Abort(
+                $"A migration cannot query {index}, because that index lacks the grains that are not migrated yet. Let the migration set a reminder, which waits for the index."
+            );
         var status = StatusOf(index);
-        if (status.State == IndexState.Ready)
+        // A migration runs once, so it must not store what an index says while failed grains are missing from it.
+        if (
+            status.State == IndexState.Ready
+            && !(transaction.IsMigrating && new MigrationStore(transaction.State, grain).Progress.Failed > 0)
+        )
             return status;
 
         transaction.Call?.Ordered?.WaitsFor = $"the index {index}";

@@ -1,13 +1,14 @@
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The scan that migrates the grains which nobody calls, and purges their retired values (ADR 0090).</summary>
 /// <remarks>
 /// Each <see cref="MigrationInvocation"/> is a transaction with the full limits, so a failure undoes only that step. The
-/// grain is then listed as failed. Further passes try the failed grains again, with backoff, for as long as there are any.
+/// grain is then listed as failed, as is one that needs more than a slice. Further passes try the failed grains again, with backoff, for as long as there are any.
 /// </remarks>
-/// <param name="Retries">How many passes have ended with failed grains.</param>
+/// <param name="Retries">How many passes over the failed grains have left some.</param>
 /// <param name="Entry">See <see cref="MigrationInvocation.NextEntry"/>. It belongs to the grain with the key.</param>
 /// <param name="Error">Why the slice has failed as a whole when it had only its first step; null if it has not.</param>
 internal sealed record MigrationScan(
@@ -65,15 +66,13 @@ internal sealed record MigrationScan(
         if (next is null && grain.Version > 0)
             new HeldWork(state).Wake(transaction.Ordered);
         var successor = (MigrationScan)ContinueAt(next ?? "", now) with { Entry = entry, Error = null };
-        if (next is not null)
+        if (next is null && !progress.IsScanning) // the second pass begins at once
+            successor = (MigrationScan)(successor with { Retries = Retries + 1 }).BackOff(now, Retries) with
+            {
+                WaitingSince = null,
+            };
+        if (next is not null || progress.Failed > 0)
             new Reminders(state).Add(successor);
-        else if (progress.Failed > 0)
-            new Reminders(state).Add(
-                (successor with { Retries = Retries + 1 }).BackOff(now, Retries) with
-                {
-                    WaitingSince = null,
-                }
-            );
     }
 
     /// <param name="keys">The first keys that are left. One more than the slice may visit.</param>
@@ -108,7 +107,30 @@ internal sealed record MigrationScan(
                 break;
         }
 
-        return (keys.ElementAtOrDefault(index), entry, index);
+        if (index > 0 || keys.Length < 2 || MaxGrains == 1 || !store.Progress.IsScanning)
+            return (keys.ElementAtOrDefault(index), entry, index);
+
+        // One grain has taken the whole slice. Whoever has made it so large must not keep the others waiting.
+        var migration = store.Class.FindMigration(ReadRecord(state, keys[0]));
+        SetAside(outer, store, keys[0], migration, "It is large, so the scan finishes it after the other grains.");
+        return (keys[1], null, 1);
+    }
+
+    private GrainRecord ReadRecord(ServiceState state, string key) =>
+        GrainMeter.Paused(() => new GrainRecord(state.FindBytes($"{new GrainPath(Grain, key)}")));
+
+    /// <summary>Leaves a grain to the next pass.</summary>
+    private static void SetAside(
+        GrainTransaction outer,
+        MigrationStore store,
+        string key,
+        GrainMigration? migration,
+        string reason
+    )
+    {
+        store.SetFailure(outer.Call!, key, new(migration?.Number ?? 0, reason));
+        foreach (var feature in migration is null ? [] : outer.Features)
+            feature.OnMigrationFailed(outer, store.Class, key);
     }
 
     /// <param name="error">Why the step counts as failed without another attempt; null to run it.</param>
@@ -121,7 +143,7 @@ internal sealed record MigrationScan(
     )
     {
         var (call, grain, path) = (outer.Call!, store.Class, new GrainPath(Grain, key));
-        var record = GrainMeter.Paused(() => new GrainRecord(outer.State.FindBytes($"{path}")));
+        var record = ReadRecord(outer.State, key);
         var migration = grain.FindMigration(record);
         call.Steps += GrainPrices.StepsPerNestedCall;
         if (record.Members is [] || (migration is null && grain.Retirements is []))
@@ -136,9 +158,7 @@ internal sealed record MigrationScan(
         if (error is null)
             return (step.Grain!.Migration is null && step.NextEntry is null, step.NextEntry);
 
-        store.SetFailure(call, key, new(migration?.Number ?? 0, error));
-        foreach (var feature in migration is null ? [] : outer.Features)
-            feature.OnMigrationFailed(outer, grain, key);
+        SetAside(outer, store, key, migration, error);
         return (true, null);
     }
 
@@ -164,7 +184,8 @@ internal sealed record MigrationScan(
         {
             call.State.RollbackTo(savepoint);
             call.Steps += GrainPrices.StepsPerFailure;
-            if (call.Ordered!.WaitsFor is null) // for example, for the migration of a grain that this one calls
+            // Waiting for an index, or for the pages of a grain that this one calls, is no fault.
+            if (failure.GetBaseException() is not (PbftMigrationPendingException or PbftIndexNotReadyException))
                 call.Runner.Observer?.OnFailed(
                     $"The migration {step}",
                     new OperationRejectedException($"{step.Path}: {failure.Message}", failure.InnerException ?? failure)

@@ -36,9 +36,6 @@ internal sealed class SchemaBuilder
             ? string.Join(',', tuple.TransformNames)
             : null;
 
-    private static IEnumerable<SchemaLine> Retire(IEnumerable<string> keys) =>
-        keys.Distinct().Select(static key => new SchemaLine(SchemaKind.Retired, key));
-
     /// <summary>
     /// Describes the tuples that a method exchanges with its callers and their observers. Only their elements travel
     /// without names, so no reader could notice that they have changed places.
@@ -98,6 +95,13 @@ internal sealed class SchemaBuilder
                 ),
             };
     }
+
+    private IEnumerable<SchemaLine> Retire(IEnumerable<string> keys) =>
+        keys.Distinct()
+            .Select(key => new SchemaLine(SchemaKind.Retired, key)
+            {
+                Number = _grain.Version == 0 ? null : $"{_grain.Version}",
+            });
 
     private SchemaLine DescribeGrain(IEnumerable<MessageSlot> slots)
     {

@@ -86,16 +86,34 @@ internal sealed partial class SchemaComparison
 
     /// <summary>Keeps what a migration needs to read a retired member, a history to name it, and the member to return.</summary>
     /// <param name="old">The recorded member or state, or the line that has retired it already.</param>
-    private void Remember(SchemaLine old, SchemaLine owner) =>
-        owner.Children[owner.Children.IndexOf(owner.Find(SchemaKind.Retired, old.Key)!)] = new(
-            SchemaKind.Retired,
-            old.Key
-        )
+    private void Remember(SchemaLine old, SchemaLine owner)
+    {
+        var (now, wasRetired) = (owner.Find(SchemaKind.Retired, old.Key)!, old.Kind == SchemaKind.Retired);
+        owner.Children[owner.Children.IndexOf(now)] = new(SchemaKind.Retired, old.Key)
         {
             Name = old.Name,
             Json = old.Json,
             Default = old.Default,
-            Shape = old.Kind == SchemaKind.Retired ? old.Shape : ShapeOf(_recorded, old),
+            Number = wasRetired ? old.Number : now.Number,
+            Shape = wasRetired ? old.Shape : ShapeOf(_recorded, old),
             Children = [.. old.Children],
         };
+    }
+
+    /// <summary>A purged value looks like one that was never stored, so a later migration would get a default in its place.</summary>
+    private void RefuseReadsOfPurged(Place grain)
+    {
+        var late =
+            from owner in Schema.All(SchemaKind.Class).Prepend(Schema)
+            from retired in owner.All(SchemaKind.Retired)
+            let last = int.TryParse(retired.Number, CultureInfo.InvariantCulture, out var number) ? number : 0
+            from migration in _grain.Migrations
+            where migration.Number > last && migration.Reads(owner.Source as Type, retired.Key)
+            select (migration, owner == Schema ? retired.Key : retired.Name);
+        foreach (var (migration, name) in late)
+            Conflict(
+                grain.Step($"'s migration {migration.Number} ({migration.Name})"),
+                $"reads '{name}', which an earlier version has retired, so its values may be deleted. Compute the new values from those that the grains still have."
+            );
+    }
 }

@@ -145,6 +145,7 @@ internal sealed partial class SchemaComparison
         }
 
         CompareMigrations(place);
+        RefuseReadsOfPurged(place);
         // The grains that exist lack a new state, so all its members are like those that an upgrade has added.
         foreach (
             var state in Schema.All(SchemaKind.State).Where(state => _recorded.Find(state.Kind, state.Key) is null)

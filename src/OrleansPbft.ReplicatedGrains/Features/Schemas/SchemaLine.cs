@@ -75,7 +75,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
         init => _properties["base"] = value;
     }
 
-    /// <summary>The number of an enum value.</summary>
+    /// <summary>The number of an enum value. For something retired, the last migration that its class had then; null for none.</summary>
     public string? Number
     {
         get => Get("number");
