@@ -20,7 +20,7 @@ internal static class Failures
             PbftRefusedException { Status: 401 } refused => CommandOutput.Error(
                 ExitCode.Failure,
                 refused.Code,
-                $"{refused.Message} The console takes it from the environment variable Pbft__Client__Token.",
+                $"{refused.Message} The console takes it from the environment variable Pbft__Client__Token, or else from the file token in your member's folder.",
                 new { mayHaveExecuted = false }
             ),
             PbftOperationException { Details: { } thrown } failure => CommandOutput.Error(

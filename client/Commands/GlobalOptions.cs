@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -11,7 +12,7 @@ internal sealed class GlobalOptions(TextWriter notices)
     private readonly Option<string?> _endpoint = Create<string?>(
         "--endpoint",
         "url",
-        "The silo's address, or several of one Orleans cluster, with commas. By default Pbft:Client:Endpoint in the environment or in appsettings.json."
+        "The silo's address, or several of one Orleans cluster, with commas. Beside --config, your own silo. By default Pbft:Client:Endpoint in the environment or in appsettings.json."
     );
     private readonly Option<string?> _config = Create<string?>(
         "--config",
@@ -48,14 +49,10 @@ internal sealed class GlobalOptions(TextWriter notices)
     public bool HasEndpoint(ParseResult parse) => ValueOf(parse, _endpoint) is not null;
 
     /// <summary>Gets the cluster that the command line or the settings name, and the key file to use there.</summary>
-    /// <exception cref="UsageException">There are both an address and a folder, or the address is invalid.</exception>
+    /// <exception cref="UsageException">The address is invalid.</exception>
     public ClusterTarget TargetOf(ParseResult parse)
     {
         var (endpoint, folder) = (ValueOf(parse, _endpoint), ValueOf(parse, _config));
-        if (endpoint is not null && folder is not null)
-            throw new UsageException(
-                "--endpoint connects to one silo, and --config to all replicas of a federation. Give only one of them."
-            );
         if (endpoint is null && folder is null)
         {
             var settings = new ConsoleSettings();
@@ -81,15 +78,30 @@ internal sealed class GlobalOptions(TextWriter notices)
         };
     }
 
-    /// <summary>Gets the silo's address, for commands that need a single silo.</summary>
-    /// <exception cref="UsageException">
-    /// The address is invalid, or the target is a federation's client folder.
-    /// </exception>
-    public Uri EndpointOf(ParseResult parse) =>
-        TargetOf(parse).Endpoint
-        ?? throw new UsageException(
-            "This works only with a single silo, for its operator. Give --endpoint http://127.0.0.1:5080 instead of --config."
-        );
+    /// <summary>
+    /// Gets the silo's address, for commands that need a single silo. If that is the --endpoint beside --config, the
+    /// calling command uses the folder's token.
+    /// </summary>
+    /// <exception cref="UsageException">The address is invalid, or there is only a federation's folder.</exception>
+    public Uri EndpointOf(ParseResult parse)
+    {
+        var target = TargetOf(parse);
+        if (target.Endpoint is { } silo)
+            return silo;
+        var own = ValueOf(parse, _endpoint)
+            ?? throw new UsageException(
+                "This works only with a single silo, for its operator. Add --endpoint, such as http://127.0.0.1:5080."
+            );
+        UseTokenIn(target.Folder!);
+        return AddressOf(own);
+    }
+
+    /// <summary>Lets the calling command use the token in a member's folder, unless the settings have one.</summary>
+    public static void UseTokenIn(string folder)
+    {
+        var path = Path.Combine(folder, ConfigFolder.Token);
+        SiloHttp.Token ??= File.Exists(path) ? SecretFile.ReadText(path).Trim() : null;
+    }
 
     /// <summary>How long a request may take.</summary>
     /// <exception cref="UsageException">The time is out of range.</exception>

@@ -17,6 +17,10 @@ internal static class KeysCommand
         {
             CreateInit(context),
             CreateMember(context),
+            SiloKeyCommands.CreateSilo(context),
+            CreateAdmin(context),
+            SiloKeyCommands.CreateIdentity(context),
+            SiloKeyCommands.CreateJournal(context),
             CreateAssemble(context),
             CreateSign(context),
             CreateClient(context),
@@ -64,21 +68,44 @@ internal static class KeysCommand
     {
         var command = new Command(
             "member",
-            "Make your organisation's keys, and the public file with which it founds or joins a cluster."
+            "Make all your organisation's keys in one folder, and the public file with which it founds or joins a cluster."
         );
-        var name = command.AddRequired<string>("--name", "name", "The name of your organisation in the cluster.");
-        var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
-        var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
+        var readSilo = AddSilo(command);
         var (output, cluster) = AddNewFolder(command);
         return context.WithAction(command, parse =>
         {
-            var (member, port) = (RequireName(parse.GetRequiredValue(name)), parse.GetValue(httpPort));
-            if (port is < 1 or > 65_535)
-                throw new UsageException($"--http-port must be 1 to 65535, but is {port}.");
+            var (member, address, port) = readSilo(parse);
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             var folder = parse.GetValue(output) ?? new(member);
-            return FederationGenerator.MakeMember(folder, member, AddressOf(parse.GetValue(address)!), port, file);
+            return FederationGenerator.MakeMember(folder, member, address, port, file);
         });
+    }
+
+    private static Command CreateAdmin(CommandContext context)
+    {
+        var command = new Command(
+            "admin",
+            "Make the administrator's keys for a silo that has made its own, and the member's public file."
+        );
+        var silo = command.AddArgument<FileInfo>("file", $"The {ConfigFolder.Silo} that 'keys silo' has made.");
+        var (output, cluster) = AddNewFolder(command);
+        return context.WithAction(command, parse =>
+        {
+            var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
+            return FederationGenerator.MakeAdmin(parse.GetValue(output), parse.GetRequiredValue(silo), file);
+        });
+    }
+
+    /// <summary>Adds the options that describe a new member's silo, and returns the function that reads them.</summary>
+    internal static Func<ParseResult, (string Name, ReplicaAddress Address, int HttpPort)> AddSilo(Command command)
+    {
+        var name = command.AddRequired<string>("--name", "name", "The name of your organisation in the cluster.");
+        var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
+        var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
+        return parse =>
+            parse.GetValue(httpPort) is var port and >= 1 and <= 65_535
+                ? (RequireName(parse.GetRequiredValue(name)), AddressOf(parse.GetRequiredValue(address)), port)
+                : throw new UsageException($"--http-port must be 1 to 65535, but is {parse.GetValue(httpPort)}.");
     }
 
     private static Command CreateAssemble(CommandContext context)
@@ -229,7 +256,10 @@ internal static class KeysCommand
 
     private static Command CreateAllow(CommandContext context)
     {
-        var command = new Command("allow", "Let a client use the cluster, at all replicas at once.");
+        var command = new Command(
+            "allow",
+            "Let a client use the cluster, at all replicas at once. With --endpoint beside --config, your silo allows it."
+        );
         var client = command.AddArgument<string>(
             "client",
             "What 'keys consent' has printed. Or the client's folder or key file, if you have it."
@@ -246,20 +276,51 @@ internal static class KeysCommand
                     $"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'."
                 );
             var name = RequireName(parse.GetValue(label) ?? consent?.Client.ToString() ?? NameOf(given));
-            consent ??= await ConsentToAsync(await context.ConnectAsync(parse, cancelled), given, cancelled);
-            await ChangeAsync(context, parse, new AllowClient($"{consent.Client}", name, $"{consent}"), cancelled);
+            consent ??= await ConsentToAsync(context, parse, given, cancelled);
+            if (AllowingSiloOf(context, parse) is { } silo)
+            {
+                var path =
+                    $"{MemberPaths.Clients}/{consent.Client}?name={name}&consent={Uri.EscapeDataString($"{consent}")}";
+                await SiloHttp.AskAsync(HttpMethod.Put, silo, path, json: null, cancelled);
+            }
+            else
+                await ChangeAsync(context, parse, new AllowClient($"{consent.Client}", name, $"{consent}"), cancelled);
             return CommandOutput.Done([$"{name} may use the cluster"], new { consent.Client, name });
         });
     }
 
-    private static async Task<KeyConsent> ConsentToAsync(PbftClient sender, string path, CancellationToken cancelled)
+    private static async Task<KeyConsent> ConsentToAsync(
+        CommandContext context,
+        ParseResult parse,
+        string path,
+        CancellationToken cancelled
+    )
     {
         using var key = LoadKey(path);
+        if (AllowingSiloOf(context, parse) is not null)
+            return KeyConsent.Create(key, MemberOf(context, parse));
+        var sender = await context.ConnectAsync(parse, cancelled);
         // Any other sender's name is chosen by whoever has allowed it, and could be that of a rival.
         return await ListOf(sender).FindAsync(sender.Id, cancelled) is { MayChange: true } own
             ? KeyConsent.Create(key, own.Name)
             : throw new PbftOperationException(ExecutionStatus.Rejected, ClientRegister.OnlyPermanentClients);
     }
+
+    /// <summary>Gets the silo that changes the list with its key; null if the console's own key does that.</summary>
+    private static Uri? AllowingSiloOf(CommandContext context, ParseResult parse) =>
+        context.Options.TargetOf(parse) switch
+        {
+            { Folder: not null, Options.KeyFile: null } when context.Options.HasEndpoint(parse) => context.Options.EndpointOf(parse),
+            { Folder: { } folder, Options.KeyFile: null }
+                when ConfigFolder.KeepsKeysOnServer(folder)
+                    && !File.Exists(Path.Combine(folder, ConfigFolder.IdentityKey)) => throw new UsageException(
+                "Your silo's key changes the list, so add --endpoint with its HTTP address. See 'pbft docs deployment allow-a-client'."
+            ),
+            _ => null,
+        };
+
+    private static string MemberOf(CommandContext context, ParseResult parse) =>
+        MemberFile.Load(Path.Combine(context.Options.TargetOf(parse).Folder!, ConfigFolder.Member)).Name;
 
     /// <param name="path">A client's folder or key file.</param>
     private static KeyPair LoadKey(string path) =>
@@ -277,10 +338,26 @@ internal static class KeysCommand
         );
         return context.WithAction(command, async (parse, cancelled) =>
         {
+            var silo = AllowingSiloOf(context, parse);
             var sender = await context.ConnectAsync(parse, cancelled);
             var listed = await ReadAllAsync(ListOf(sender), isInherited: false, cancelled);
-            var found = FindEntry(listed, parse.GetRequiredValue(id), sender.Id);
-            await ChangeAsync(context, parse, new RemoveClient(found.Client), cancelled);
+            var member = silo is null ? null : MemberOf(context, parse);
+            var own = listed.Find(entry => entry.MayChange && entry.Name == member)?.Client;
+            var found = FindEntry(
+                listed,
+                parse.GetRequiredValue(id),
+                ClientId.TryParse(own, out var by) ? by : sender.Id
+            );
+            if (silo is null)
+                await ChangeAsync(context, parse, new RemoveClient(found.Client), cancelled);
+            else
+                await SiloHttp.AskAsync(
+                    HttpMethod.Delete,
+                    silo,
+                    $"{MemberPaths.Clients}/{found.Client}",
+                    json: null,
+                    cancelled
+                );
             var json = new { found.Client, found.Name };
             return CommandOutput.Done([$"{found.Name} may no longer use the cluster"], json);
         });
@@ -384,11 +461,15 @@ internal static class KeysCommand
 
     private static (Option<DirectoryInfo?> Output, Option<FileInfo?> Cluster) AddNewFolder(Command command) =>
         (
-            command.AddOption<DirectoryInfo?>("--out", "folder", "The new folder. By default it is called as --name."),
+            command.AddOption<DirectoryInfo?>(
+                "--out",
+                "folder",
+                "The new folder. By default it has the name of the member or client."
+            ),
             command.AddOption<FileInfo?>("--cluster", "file", $"A {ConfigFolder.Cluster} to copy into the folder.")
         );
 
-    private static string RequireName(string name) =>
+    internal static string RequireName(string name) =>
         IClientList.IsName(name)
             ? name
             : throw new UsageException(

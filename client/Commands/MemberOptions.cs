@@ -63,33 +63,58 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 
     /// <summary>False if the command line has only a client's folder, which leads to no silo's HTTP API.</summary>
     public bool NamesSilo(ParseResult parse) =>
-        parse.Has(_folder) || context.Options.TargetOf(parse).Endpoint is not null || FindFolder(parse) is not null;
+        parse.Has(_folder)
+        || context.Options.HasEndpoint(parse)
+        || context.Options.TargetOf(parse).Endpoint is not null
+        || FindFolder(parse) is not null;
 
     public string AdminKeyOf(ParseResult parse) =>
         parse.GetValue(_adminKey!) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
+
+    public string NameOf(ParseResult parse) => MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name;
+
+    /// <summary>Reads --new-key, which names a key that was made on the server; null if the key is to be made here.</summary>
+    /// <param name="maker">The command that makes such a key.</param>
+    /// <exception cref="UsageException">The line is not valid, or is missing although the silo makes its own keys.</exception>
+    public SignedName? NewKeyOf(ParseResult parse, Option<string?> option, string maker)
+    {
+        var (line, name) = (parse.GetValue(option), NameOf(parse));
+        if (line is null && !ConfigFolder.KeepsKeysOnServer(FolderOf(parse)))
+            return null;
+        return
+            SignedName.TryParse(line?.Trim()) is { } key
+            && SigningInput.Possession(name).IsSignedBy(key.Key, key.Signature)
+            ? key
+            : throw new UsageException(
+                $"Give --new-key the line that 'pbft {maker}' prints on the server of {name}. Nothing was changed. See 'pbft docs deployment replace-keys-and-disks'."
+            );
+    }
 
     /// <summary>Finds the member that the command line acts for.</summary>
     /// <exception cref="UsageException">The folder's member is not in the current configuration.</exception>
     private Member SelfIn(ClusterConfiguration current, ParseResult parse)
     {
-        var name = MemberFile.Load(Path.Combine(FolderOf(parse), ConfigFolder.Member)).Name;
+        var name = NameOf(parse);
         return current.Find(name) ?? throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
     }
 
     /// <summary>
     /// Gets the HTTP address of the member's own silo, from --endpoint or else from the settings in the member's
-    /// folder. --folder overrides the console's default address, which may be that of another member's silo.
+    /// folder. --folder overrides the console's default address, which may be that of another member's silo. The
+    /// calling command uses the folder's token.
     /// </summary>
-    public Uri SiloOf(ParseResult parse) =>
-        (
-            parse.GetValue(_folder) is null || context.Options.HasEndpoint(parse)
-                ? context.Options.TargetOf(parse).Endpoint
-                : null
-        )
-        ?? EndpointIn(FolderOf(parse))
-        ?? throw new UsageException(
-            $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."
-        );
+    public Uri SiloOf(ParseResult parse)
+    {
+        if (FindFolder(parse) is { } folder)
+            GlobalOptions.UseTokenIn(folder);
+        if (context.Options.HasEndpoint(parse))
+            return context.Options.EndpointOf(parse);
+        return (parse.Has(_folder) ? null : context.Options.TargetOf(parse).Endpoint)
+            ?? EndpointIn(FolderOf(parse))
+            ?? throw new UsageException(
+                $"{Path.GetFullPath(Path.Combine(FolderOf(parse), ConfigFolder.Settings))} does not say where the silo listens. Give its address with --endpoint."
+            );
+    }
 
     /// <summary>
     /// Reads the address of the HTTP API from the settings in a member's folder; null if they have none.
@@ -323,8 +348,18 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
         if (PublicKey.TryParse(current.Settings[setting], out var inUse) && File.Exists(keyFile))
             KeyFile.LoadCurrent(keyFile, inUse).Dispose();
         using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));
-        Settings[setting] = next.ToString();
-        Proofs[next.PublicKey.Fingerprint] = SigningInput.Possession(proposer.Name).Sign(next);
+        Rotate(setting, ClientClaim.Prove(proposer.Name, next));
+    }
+
+    /// <summary>Replaces one of the proposer's keys with one that has signed the proposer's name.</summary>
+    public void Rotate(string setting, SignedName next)
+    {
+        if (current.Settings[setting] == $"{next.Key}")
+            throw new UsageException(
+                $"That key is in use already. On the server, rename {ConfigFolder.NextOf(ConfigFolder.IdentityKey)} to {ConfigFolder.IdentityKey}, and run 'pbft keys identity' again."
+            );
+        Settings[setting] = $"{next.Key}";
+        Proofs[next.Key.Fingerprint] = next.Signature;
     }
 
     /// <exception cref="UsageException">There is no such member.</exception>

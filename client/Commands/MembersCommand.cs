@@ -101,12 +101,19 @@ internal static class MembersCommand
 
     private static Command CreateRotate(CommandContext context)
     {
-        var command = new Command("rotate", "Replace a key of your member. Run it where that key is.");
+        var command = new Command("rotate", "Replace a key of your member.");
         var kind = command.AddArgument<string>("key", "voting, identity or admin. Only the first needs no approval.");
         kind.AcceptOnlyFromAmong("voting", "identity", "admin");
+        var newKey = command.AddOption<string?>(
+            "--new-key",
+            "line",
+            "For identity: what 'keys identity' has printed on the server."
+        );
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
+            if (parse.Has(newKey) && parse.GetValue(kind) != "identity")
+                throw new UsageException("--new-key is only for the identity key.");
             if (parse.GetValue(kind) != "voting")
                 return await member.ProposeAsync(parse, Rotate, cancelled);
             var silo = member.SiloOf(parse);
@@ -130,6 +137,8 @@ internal static class MembersCommand
         {
             if (parse.GetValue(kind) == "admin")
                 edit.Rotate(Setting.AdminKeyOf(edit.Proposer.Name), member.AdminKeyOf(parse));
+            else if (member.NewKeyOf(parse, newKey, "keys identity") is { } next)
+                edit.Rotate(Setting.IdentityKeyOf(edit.Proposer.Name), next);
             else
                 edit.Rotate(
                     Setting.IdentityKeyOf(edit.Proposer.Name),
@@ -149,25 +158,40 @@ internal static class MembersCommand
             "directory",
             "Where to make the new journal directory. By default where your folder's settings say."
         );
+        var newKey = command.AddOption<string?>(
+            "--new-key",
+            "line",
+            "What 'keys journal' has printed on the server. Then no directory is made here."
+        );
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
-            MemberDirectory.RequireEmpty(storage);
+            if (parse.Has(journal) && parse.Has(newKey))
+                throw new UsageException("--new-key names a directory that the server has made. Leave out --journal.");
+            var given = member.NewKeyOf(parse, newKey, "keys journal");
+            var storage = given is null
+                ? new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse))
+                : null;
+            if (storage is not null)
+                MemberDirectory.RequireEmpty(storage);
             var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
             return CommandOutput.Done(
                 [
                     $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
-                    $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
+                    storage is null
+                        ? "Start the silo, and it fetches the state."
+                        : $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
                 ],
-                new { votingKey = key, journal = storage.Name }
+                new { votingKey = key, journal = storage?.Name }
             );
 
             async Task<ProvenKey> CreateAsync(Member self)
             {
                 await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
+                if (given is not null)
+                    return new($"{given.Key}", given.Signature);
                 using var created = KeyPair.Create();
-                MemberDirectory.Create(storage, created);
+                MemberDirectory.Create(storage!, created);
                 return ProvenKey.Of(self.Name, created);
             }
         });

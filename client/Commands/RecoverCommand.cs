@@ -36,7 +36,7 @@ internal static class RecoverCommand
         var members = command.AddRequired<FileInfo[]>(
             "--member",
             "file",
-            $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each."
+            $"The {ConfigFolder.Member} of a founder of the new cluster, with new keys. Give one for each."
         );
         var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
         var skipped = command.AddOption<long[]>("--skip", "sequence", "Leave out a batch that halts replicas.");
@@ -264,7 +264,7 @@ internal static class RecoverCommand
             .ToHashSet();
         if (Array.Find(founders, founder => founder.ToMember().Keys.Any(used.Contains)) is { } stale)
             throw new UsageException(
-                $"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder."
+                $"{stale.Name} has keys of the old cluster. Each founder makes new keys, in new folders."
             );
         ListedClient[] staying =
         [

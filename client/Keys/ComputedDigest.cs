@@ -9,13 +9,13 @@ namespace OrleansPbft.ClientConsole.Keys;
 /// </summary>
 internal static class ComputedDigest
 {
-    /// <summary>Notes a document's digest in each founder's own folder, which is one that has the silo's private key.</summary>
+    /// <summary>Notes a document's digest in each founder's own folder, which is one that has a client's private key.</summary>
     /// <param name="members">The founders' public files.</param>
     public static void Save(ClusterFile computed, IEnumerable<FileInfo> members)
     {
         foreach (var folder in members.Select(static file => file.DirectoryName!))
         {
-            if (File.Exists(Path.Combine(folder, ConfigFolder.IdentityKey)))
+            if (File.Exists(Path.Combine(folder, ConfigFolder.ClientKey)))
                 File.WriteAllText(
                     Path.Combine(folder, ConfigFolder.ComputedDigest),
                     computed.Founding.Digest.ToHex() + "\n"

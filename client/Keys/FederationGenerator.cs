@@ -50,7 +50,7 @@ internal static class FederationGenerator
                     .. KeyDescription.LinesOf(file),
                     "",
                     $"{root}/{ConfigFolder.Cluster} is public. Each member has a folder of its name there, and {root}/{client} is a first client.",
-                    "This machine has seen all private keys, so this is for trials. In production each organisation runs 'keys member'.",
+                    "This machine has seen all private keys, so this is for trials. In production each organisation makes its own keys: see 'pbft docs deployment make-the-keys'.",
                     $"Each silo starts with: {LaunchCommands.Silo} -- --config {root}/{members[0].File.Name}",
                     $"To start all on this machine: {LaunchCommands.Console} cluster start {root}",
                     $"A client connects with: {LaunchCommands.Console} --config {root}/{client} status",
@@ -79,14 +79,44 @@ internal static class FederationGenerator
         ClusterFile? cluster
     )
     {
-        KeyFolder.RequireEmpty(folder);
-        if (cluster?.Current.Find(name) is not null)
-            throw new UsageException($"The cluster has a member {name} already. Choose another name.");
+        RequireNew(folder, name, cluster);
         using var keys = new NewMemberKeys(name, address);
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
-        var (path, member) = (Path.Combine(folder.ToString(), ConfigFolder.Member), keys.File.ToMember());
+        return DescribeNew(folder, keys.File.ToMember(), cluster);
+    }
+
+    /// <summary>Creates the folder of a member's administrator, who has none of the silo's private keys.</summary>
+    /// <param name="output">The new folder; null for one with the member's name.</param>
+    /// <inheritdoc cref="MakeMember"/>
+    public static CommandOutput MakeAdmin(DirectoryInfo? output, FileInfo silo, ClusterFile? cluster)
+    {
+        using var admin = KeyPair.Create();
+        using var client = KeyPair.Create();
+        var file = MemberFile.Load(silo.FullName, admin);
+        var folder = output ?? new(Commands.KeysCommand.RequireName(file.Name));
+        RequireNew(folder, file.Name, cluster);
+        WriteClient(folder.FullName, client, cluster);
+        KeyFile.Save(Path.Combine(folder.FullName, ConfigFolder.AdminKey), admin);
+        KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Member), file.ToJson());
+        silo.CopyTo(Path.Combine(folder.FullName, ConfigFolder.Silo));
+        return DescribeNew(folder, file.ToMember(), cluster)
+            .WithLine(
+                "Once the silo runs, it must allow this folder's client key. See 'pbft docs deployment connect-the-administrator'."
+            );
+    }
+
+    private static void RequireNew(DirectoryInfo folder, string name, ClusterFile? cluster)
+    {
+        KeyFolder.RequireEmpty(folder);
+        if (cluster?.Current.Find(name) is not null)
+            throw new UsageException($"The cluster has a member {name} already. Choose another name.");
+    }
+
+    private static CommandOutput DescribeNew(DirectoryInfo folder, Member member, ClusterFile? cluster)
+    {
+        var path = Path.Combine(folder.ToString(), ConfigFolder.Member);
         return CommandOutput.Done(
             [
                 .. KeyDescription.LinesOf(member),
@@ -159,6 +189,9 @@ internal static class FederationGenerator
                 file.Unsigned is []
                     ? $"All founders have signed, and the document is in {folder}. Send {copies[0]} to the others, who run this command again. Then start the silos."
                     : $"{own.Name} has signed. Send {copies[0]} on to {string.Join(", ", file.Unsigned)}.",
+                .. file.Unsigned is [] && file.Founding.Recovered != default && ConfigFolder.KeepsKeysOnServer(folder)
+                    ? [$"First copy {ConfigFolder.RecoveredState} into the journal directory on your server."]
+                    : Array.Empty<string>(),
             ],
             KeyDescription.JsonOf(file)
         );

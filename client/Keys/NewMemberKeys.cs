@@ -16,24 +16,39 @@ internal sealed class NewMemberKeys : IDisposable
     private readonly KeyPair _voting = KeyPair.Create();
     private readonly KeyPair _client = KeyPair.Create();
     private readonly ReplicaAddress _address;
+    private KeyPair? _admin;
 
     public NewMemberKeys(string name, ReplicaAddress address) =>
-        (_address, File) = (address, MemberFile.Of(name, address, Admin, _identity, _voting, _client));
+        (_address, Silo) = (address, MemberFile.OfSilo(name, address, _identity, _voting, _client));
 
-    public KeyPair Admin { get; } = KeyPair.Create();
+    /// <summary>The administrator's key. It is made on first use, so never on a server.</summary>
+    public KeyPair Admin => _admin ??= KeyPair.Create();
 
-    /// <summary>The member's public file, with its name, address and public keys.</summary>
-    public MemberFile File { get; }
+    public PublicKey IdentityKey => _identity.PublicKey;
 
-    /// <summary>Makes the member's folder.</summary>
+    public PublicKey VotingKey => _voting.PublicKey;
+
+    /// <summary>The silo's public file, with the member's name, its address and the silo's public keys.</summary>
+    public MemberFile Silo { get; }
+
+    /// <summary>The member's public file, which also has the administrator's key.</summary>
+    public MemberFile File => field ??= Silo.WithAdmin(Admin);
+
+    /// <summary>Makes one folder with all keys of the member.</summary>
     public void Save(string folder, int httpPort)
     {
-        KeyFolder.Create(folder);
+        SaveSilo(folder, httpPort);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.AdminKey), Admin);
+        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
+    }
+
+    /// <summary>Makes a folder with the silo's keys and settings.</summary>
+    public void SaveSilo(string folder, int httpPort)
+    {
+        KeyFolder.Create(folder);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), _identity);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), _client);
         MemberDirectory.Create(new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)), _voting);
-        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
         var settings = new
         {
             Urls = $"http://127.0.0.1:{httpPort}",
@@ -45,7 +60,7 @@ internal sealed class NewMemberKeys : IDisposable
 
     public void Dispose()
     {
-        Admin.Dispose();
+        _admin?.Dispose();
         _identity.Dispose();
         _voting.Dispose();
         _client.Dispose();

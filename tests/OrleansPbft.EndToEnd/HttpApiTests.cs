@@ -359,6 +359,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Equal(
             [
                 "/v1/backup",
+                "/v1/clients/{id}",
                 "/v1/cluster",
                 "/v1/epochs",
                 "/v1/events",

@@ -7,6 +7,8 @@ internal static class MemberPaths
 {
     public const string VotingKey = "/v1/members/voting-key";
 
+    public const string Clients = "/v1/clients";
+
     public const string Backup = "/v1/backup";
 
     /// <summary>

@@ -14,11 +14,18 @@ internal static class SiloHttp
 
     private static readonly TimeSpan GetTimeout = TimeSpan.FromSeconds(10);
 
+    private static readonly AsyncLocal<string?> CurrentToken = new();
+
     /// <summary>
     /// The bearer token for requests that only the operator may send, or null. The token must equal the silo's setting
-    /// <c>Pbft:Http:Token</c>.
+    /// <c>Pbft:Http:Token</c>. It lasts until the asynchronous method that has set it ends, so the token of one command
+    /// never reaches the silo of the next.
     /// </summary>
-    public static string? Token { get; set; }
+    public static string? Token
+    {
+        get => CurrentToken.Value;
+        set => CurrentToken.Value = value;
+    }
 
     /// <summary>Makes a request that only the silo's operator may send.</summary>
     public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>

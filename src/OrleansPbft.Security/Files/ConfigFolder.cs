@@ -10,6 +10,12 @@ internal static class ConfigFolder
     public const string Member = "member.json";
 
     /// <summary>
+    /// Like <see cref="Member"/>, without the administrator's key. Only a member whose silo's keys are made on its
+    /// server has this file, there and in its administrator's folder.
+    /// </summary>
+    public const string Silo = "silo.json";
+
+    /// <summary>
     /// The private key with which a member approves changes of the configuration. The silo does not need it.
     /// </summary>
     public const string AdminKey = "admin.pem";
@@ -60,6 +66,9 @@ internal static class ConfigFolder
     /// rotation.
     /// </summary>
     public static string NextOf(string keyFile) => Path.ChangeExtension(keyFile, ".next.pem");
+
+    /// <summary>True if the keys of this folder's silo are made on its server, and never by its administrator.</summary>
+    public static bool KeepsKeysOnServer(string folder) => File.Exists(Path.Combine(folder, Silo));
 
     /// <summary>Gets the directory of one replica's journal when all replicas run in one process.</summary>
     public static string JournalOf(string journals, int replica) => Path.Combine(journals, $"replica-{replica}");

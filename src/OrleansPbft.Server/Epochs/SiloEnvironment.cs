@@ -75,12 +75,14 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
     public JournalOptions JournalOptions { get; } = new();
 
     public string DeclareLostCommand =>
-        _network.DeclareLostCommand
-        + (
-            _options.JournalDirectory == _folder.PathOf(ConfigFolder.Journals)
-                ? ""
-                : $" --journal {_options.JournalDirectory}"
-        );
+        ConfigFolder.KeepsKeysOnServer(_folder.Path)
+            ? $"run 'pbft keys journal {_options.JournalDirectory} --folder {_folder.Path}' here, and give its line to 'members declare-lost --new-key'"
+            : _network.DeclareLostCommand
+                + (
+                    _options.JournalDirectory == _folder.PathOf(ConfigFolder.Journals)
+                        ? ""
+                        : $" --journal {_options.JournalDirectory}"
+                );
 
     /// <summary>The application code of this process.</summary>
     private ApplicationProgram Application =>

@@ -1,12 +1,13 @@
 using Microsoft.AspNetCore.Http.HttpResults;
 using OrleansPbft.Client;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// <c>/v1/members</c>, <c>/v1/epochs</c> and <c>/v1/backup</c>: the members, the epoch certificates, and backups. A
-/// local cluster has none of these.
+/// <c>/v1/members</c>, <c>/v1/epochs</c>, <c>/v1/clients</c> and <c>/v1/backup</c>: the members, the epoch
+/// certificates, the clients that this member allows, and backups. A local cluster has none of these.
 /// </summary>
 internal static class MembersApi
 {
@@ -30,6 +31,22 @@ internal static class MembersApi
             .WithSummary(
                 "Makes the key that is to follow the voting key with the fingerprint 'replaces'. The member's administrator has it installed."
             );
+        group
+            .MapPut(
+                MemberPaths.Clients + "/{id}",
+                static (SiloServices silo, string id, string name, string consent, CancellationToken cancelled) =>
+                    ChangeClientsAsync(silo, new AllowClient(id, name, consent), cancelled)
+            )
+            .ProducesOrderingProblems()
+            .WithSummary("Allows a client, with the silo's key. 'consent' is that of the client to this member.");
+        group
+            .MapDelete(
+                MemberPaths.Clients + "/{id}",
+                static (SiloServices silo, string id, CancellationToken cancelled) =>
+                    ChangeClientsAsync(silo, new RemoveClient(id), cancelled)
+            )
+            .ProducesOrderingProblems()
+            .WithSummary("Removes a client that the silo's key has allowed.");
         group
             .MapPost(MemberPaths.Backup, BackUpAsync)
             .WithSummary(
@@ -72,6 +89,18 @@ internal static class MembersApi
                 "other-key",
                 $"This silo does not have the voting key {replaces}. It is behind, or of another member or cluster. If the journal is lost, run 'members declare-lost'."
             );
+
+    private static async Task<NoContent> ChangeClientsAsync(
+        SiloServices silo,
+        ClientCommand change,
+        CancellationToken cancelled
+    )
+    {
+        if (silo.Cluster.Configuration!.Access != AccessMode.Listed)
+            throw new BadHttpRequestException("This cluster serves every client that has a key, so it has no list.");
+        await new ClientListClient(silo.Clients.NextForHttp()).ChangeAsync(change, cancelled);
+        return TypedResults.NoContent();
+    }
 
     private static async Task<IResult> BackUpAsync(SiloServices silo, HttpContext http, bool allowStale = false)
     {

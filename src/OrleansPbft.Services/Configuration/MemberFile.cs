@@ -39,16 +39,16 @@ internal sealed record MemberFile(
         KeyPair identity,
         KeyPair voting,
         KeyPair client
-    ) =>
-        new(
-            name,
-            $"{address}",
-            $"{admin}",
-            $"{identity}",
-            $"{voting}",
-            $"{client}",
-            Prove(name, admin, identity, voting, client)
-        );
+    ) => OfSilo(name, address, identity, voting, client).WithAdmin(admin);
+
+    /// <summary>Creates the file of a silo, which becomes a member's file with <see cref="WithAdmin"/>.</summary>
+    public static MemberFile OfSilo(
+        string name,
+        ReplicaAddress address,
+        KeyPair identity,
+        KeyPair voting,
+        KeyPair client
+    ) => new(name, $"{address}", "", $"{identity}", $"{voting}", $"{client}", Prove(name, identity, voting, client));
 
     /// <summary>Proves that a member holds these keys.</summary>
     public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
@@ -56,7 +56,11 @@ internal sealed record MemberFile(
 
     /// <summary>Reads and verifies a file.</summary>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
-    public static MemberFile Load(string path)
+    public static MemberFile Load(string path) => Load(path, admin: null);
+
+    /// <inheritdoc cref="Load(string)"/>
+    /// <param name="admin">The key that completes the file of a silo; null for the file of a member.</param>
+    public static MemberFile Load(string path, KeyPair? admin)
     {
         try
         {
@@ -70,17 +74,35 @@ internal sealed record MemberFile(
                 throw new InvalidDataException(FormatVersions.DescribeOther("It", version, CurrentVersion));
             var file = JsonSerializer.Deserialize(json, EpochJson.Default.MemberFile)
                 ?? throw new JsonException("It is null.");
+            if (file.AdminKey is "")
+                file = file.WithAdmin(
+                    admin
+                        ?? throw new InvalidDataException(
+                            "It lacks the administrator's key. Run 'pbft keys admin' with it."
+                        )
+                );
+            else if (admin is not null)
+                throw new InvalidDataException(
+                    $"It has an administrator's key already. Give the {ConfigFolder.Silo} of 'pbft keys silo'."
+                );
             _ = (file.ToMember(), file.ToClient());
             return file;
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidDataException)
         {
             throw new InvalidDataException(
-                $"{path} is not a member's file, as 'pbft keys member' makes it: {wrong.Message}",
+                $"{path} is not a {(admin is null ? "member" : "silo")}'s file: {wrong.Message}",
                 wrong
             );
         }
     }
+
+    public MemberFile WithAdmin(KeyPair admin) =>
+        this with
+        {
+            AdminKey = $"{admin}",
+            Proofs = Prove(Name, admin).UnionBy(Proofs, static proof => proof.Key).ToDictionary(),
+        };
 
     public Member ToMember() =>
         ReplicaAddress.TryParse(Address, out var address)

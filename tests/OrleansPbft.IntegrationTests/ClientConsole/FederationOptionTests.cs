@@ -14,7 +14,6 @@ public sealed class FederationOptionTests : IDisposable
     private string Client => Path.Combine(_directory, "cluster", "client");
 
     [Theory]
-    [InlineData("Give only one of them", "put a b --config x --endpoint http://127.0.0.1:1")]
     [InlineData("only with a single silo", "fault list --config x")]
     [InlineData("only with a single silo", "demo lie --config x")]
     public async Task Commands_and_options_that_do_not_work_with_config_are_refused(string reason, string line)

@@ -104,6 +104,17 @@ public sealed class JsonFieldsTests(ScriptedSilo cluster) : IClassFixture<Script
             (await RunAsync("keys", "assemble", Path.Combine(member, "member.json"), "--out", document)).Json
         );
         AssertDocumented("keys sign", (await RunAsync("keys", "sign", document, "--folder", member)).Json);
+        var (silo, admin) = (member + "-silo", member + "-admin");
+        AssertDocumented(
+            "keys silo",
+            (await RunAsync("keys", "silo", "--name", "a", "--address", "a:1", "--out", silo)).Json
+        );
+        AssertDocumented(
+            "keys admin",
+            (await RunAsync("keys", "admin", Path.Combine(silo, "silo.json"), "--out", admin)).Json
+        );
+        AssertDocumented("keys identity", (await RunAsync("keys", "identity", "--folder", member)).Json);
+        AssertDocumented("keys journal", (await RunAsync("keys", "journal", member + "-new", "--folder", member)).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", folder)).Json);
         AssertDocumented("keys show", (await RunAsync("keys", "show", Path.Combine(folder, "replica-1"))).Json);
     }
