@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [sweeps, soaks, mutants, models, lint, races, fuzz, packages, freeze, platforms, deploy, faults]
+        part: [sweeps, soaks, mutants, models, lint, races, fuzz, packages, freeze, platforms, deploy, hosts, faults]
         include:
           # These make network namespaces.
           - { part: deploy, root: true }
