@@ -121,6 +121,17 @@ internal sealed record ConsoleIo
             Errors.WriteLine(line);
     }
 
+    /// <summary>Has the person at a terminal confirm a step that cannot be undone. A script is not asked.</summary>
+    /// <exception cref="UsageException">The answer is not "yes".</exception>
+    public async Task ConfirmAsync(string warning, CancellationToken cancellationToken)
+    {
+        if (!ReadsTerminal)
+            return;
+        await Errors.WriteLineAsync($"{warning} Type 'yes' to continue.");
+        if ((await Input.ReadLineAsync(cancellationToken))?.Trim() != "yes")
+            throw new UsageException("That was not confirmed. Nothing was changed.");
+    }
+
     /// <summary>
     /// True if colours are wanted (https://no-color.org). They are not if NO_COLOR is set, or if the terminal has none.
     /// </summary>

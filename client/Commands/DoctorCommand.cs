@@ -19,6 +19,7 @@ internal static class DoctorCommand
         var findings = Doctor.Examine(status);
         var (verdict, exitCode) =
             findings.Count == 0 ? ("healthy", ExitCode.Done)
+            : findings[0].Code == Doctor.Unknown ? (Doctor.Unknown, ExitCode.Failure)
             : findings.Exists(static finding => finding.IsError) ? ("unhealthy", ExitCode.Failure)
             : ("degraded", ExitCode.Degraded);
         var lines = findings

@@ -127,7 +127,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         {
             throw new PbftTimeoutException(
                 next is null
-                    ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is missing."
+                    ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is down, or out of this machine's reach."
                     : "The cluster did not answer in time, and the new key may still take effect when a quorum is back. "
                         + "So delete neither the old journal nor the new one until the cluster works again. Then 'pbft members' shows which key counts.",
                 mayHaveExecuted: next is not null

@@ -154,6 +154,10 @@ internal static class MembersCommand
         {
             var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
             MemberDirectory.RequireEmpty(storage);
+            await context.Io.ConfirmAsync(
+                "Your member's journal can never vote again after this. A silo that does not answer may still have it, so check on its server that it is lost.",
+                cancelled
+            );
             var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
             return CommandOutput.Done(
                 [
@@ -190,8 +194,13 @@ internal static class MembersCommand
             return; // in an Orleans cluster, another member's silo may refuse to show its status
         }
 
-        var state = status.Replicas.FirstOrDefault(replica => replica.Member == member)?.State;
-        if (state is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
+        var own = status.Replicas.FirstOrDefault(replica => replica.Member == member);
+        if (own is { State: FederationStatus.Unreachable } && status.IsHeard(own))
+            throw new UsageException(
+                $"The replica of {member} cannot be reached from here, but its peers hear it, so it has its journal. Nothing was changed. "
+                    + "If its silo has just stopped, try again in 5 s."
+            );
+        if (own?.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
             throw new UsageException(
                 $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
                     + "For a new key only, run 'members rotate voting'."

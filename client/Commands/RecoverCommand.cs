@@ -19,6 +19,10 @@ internal static class RecoverCommand
     /// </summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
+    private const string ForkWarning =
+        "This machine cannot tell whether the old cluster is down, or only out of its reach. If both clusters run, their data can never be merged. "
+        + "So each old member must confirm that its silo stays stopped, before any founder signs.";
+
     public static Command Create(CommandContext context)
     {
         var command = new Command("recover", "Found a new cluster from a backup or journals. It changes neither.");
@@ -59,6 +63,7 @@ internal static class RecoverCommand
                 throw new UsageException("Give the data with --journal or --backup.");
             var (folder, keys) = (parse.GetRequiredValue(output), inheritance.Read(parse));
             KeyFolder.RequireEmpty(folder);
+            await context.Io.ConfirmAsync(ForkWarning, cancelled);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
@@ -93,6 +98,7 @@ internal static class RecoverCommand
                 [
                     .. report,
                     .. KeyDescription.LinesOf(file),
+                    ForkWarning,
                     $"Send {folder} to the founders. Each runs this command too, and then 'keys sign', which compares the results. It has all data, so keep it from others.",
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],

@@ -40,7 +40,7 @@ internal static class StatusView
             yield return Screen.Cell(waiting.Cause);
         foreach (var quarantine in QuarantineFindings.Of(status))
             yield return Screen.Cell(quarantine.Cause, Screen.Warning);
-        foreach (var note in status.Replicas.SelectMany(NotesOf))
+        foreach (var note in status.Replicas.SelectMany(replica => NotesOf(status, replica)))
             yield return Screen.Cell(note, Screen.Warning);
         if (status.FindContradiction() is { } contradiction)
             yield return Screen.Cell(contradiction, Screen.Bad);
@@ -49,9 +49,14 @@ internal static class StatusView
     /// <summary>Says how many more replicas may fail, and which silos are safe to stop.</summary>
     public static string Summarize(StatusDocument status)
     {
+        var answer = $"Only {status.Replicas.Length - status.Unanswered} of {status.N} replicas answer here";
         var tolerance = status.FaultTolerance switch
         {
+            null when status.IsConfirmedWorking => $"{answer}, but they have a quorum. How many may fail is unknown.",
+            null when status.Unanswered > 0 => $"{answer}, so it is unknown whether there is a quorum.",
             null => "This silo runs no replica, so it knows nothing of the others.",
+            < 0 when status.Replicas.Length < status.N =>
+                "This silo reaches no quorum. It may be the one that is cut off.",
             < 0 => "There is no quorum.",
             0 => "No more replica may fail.",
             1 => "1 more replica may fail.",
@@ -146,13 +151,14 @@ internal static class StatusView
             _ => Screen.Bad,
         };
 
-    private static IEnumerable<string> NotesOf(ReplicaStatusDocument replica)
+    private static IEnumerable<string> NotesOf(StatusDocument status, ReplicaStatusDocument replica)
     {
         var how = replica.State switch
         {
             ReplicaStatusDocument.OutOfSpace => "sends nothing",
             ReplicaStatusDocument.Halted => "stopped for good",
             ReplicaStatusDocument.Inactive => "does not vote",
+            _ when status.IsHeard(replica) => "does not answer here, but its peers hear it",
             _ => "does not answer",
         };
         if (replica.HaltedBecause is { } cause)

@@ -9,8 +9,8 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The silo at {{ $labels.instance }} does not answer.
-          remedy: Start it, and read in its log why it ended. If it runs, check Pbft:Monitoring:Urls and the network.
+          summary: The silo at {{ $labels.instance }} is down, or Prometheus cannot reach it.
+          remedy: If it has ended, start it, and read in its log why. If it runs, check Pbft:Monitoring:Urls and the network.
 
       # Then no other alert can fire. "absent" is for targets that service discovery has dropped.
       - alert: PbftAllSilosDown
@@ -19,8 +19,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Prometheus reaches no silo.
-          remedy: Start the silos. If they run, check the network, and that the name of their job contains "orleanspbft".
+          summary: Prometheus reaches no silo, so it cannot tell whether the cluster works.
+          remedy: Check whether the silos run. If so, check the network, and that the name of their job contains "orleanspbft".
 
       - alert: PbftSiloInactive
         expr: pbft_replica_state{pbft_state="Inactive"} == 1
@@ -69,7 +69,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: Cluster {{ $labels.pbft_cluster }} stops if one more replica fails.
+          summary: As far as the scraped replicas see, cluster {{ $labels.pbft_cluster }} stops if one more replica fails.
           remedy: Stop no silo. "pbft doctor" names the replicas that are missing.
 
       - alert: PbftNoQuorum
@@ -78,8 +78,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: Cluster {{ $labels.pbft_cluster }} has no quorum, so it executes nothing.
-          remedy: Start the silos that are down, or repair the network. "pbft doctor" names them. The cluster then continues by itself.
+          summary: No scraped replica of cluster {{ $labels.pbft_cluster }} reaches a quorum. The cluster is down, or works without these replicas.
+          remedy: Run "pbft doctor", and ask the other members what they see. Start the silos that are down, or repair the network. The replicas then continue by themselves.
 
   - name: orleanspbft-faults
     rules:

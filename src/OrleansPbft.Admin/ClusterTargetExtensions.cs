@@ -26,11 +26,11 @@ internal static class ClusterTargetExtensions
         // The cluster file lists the replicas of one epoch, and may be out of date. Query those replicas, and check for
         // a newer epoch in parallel. If there is one, query its replicas instead.
         var file = target.LoadFile();
-        var status = FederationStatus.FetchAsync(file.Current, keys, cancellationToken);
+        var status = FederationStatus.FetchAsync(file.Current, keys, dial: null, cancellationToken);
         var newest = await target.FollowAsync(file, keys, cancellationToken);
         if (newest == file)
             return await status;
         await ((Task)status).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        return await FederationStatus.FetchAsync(newest.Current, keys, cancellationToken);
+        return await FederationStatus.FetchAsync(newest.Current, keys, dial: null, cancellationToken);
     }
 }

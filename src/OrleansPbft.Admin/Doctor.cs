@@ -10,7 +10,7 @@ namespace OrleansPbft.Admin;
 internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
 {
     /// <summary>
-    /// True if the cluster is unavailable. False for a warning about a problem that the cluster tolerates.
+    /// True if the cluster is unavailable, or may be. False for a warning about a problem that the cluster tolerates.
     /// </summary>
     public bool IsError { get; init; }
 }
@@ -23,12 +23,13 @@ internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;
     public const double QuotaWarning = 0.8;
+    public const string Unknown = "unknown";
     private const long MinFreeBytes = 64L << 20; // room for a journal segment, a restart and a state flush
     private const long AmpleFreeBytes = 10L << 30;
 
     private const string HistoryRemedy =
         "Other members may have lost acknowledged writes, as by starting from old copies of their journals. Stop this replica's silo and keep its journal, "
-        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, recover from it (see 'pbft docs backups').";
+        + "or the next checkpoint replaces its state. If it has writes that the cluster lacks, the members must decide together whether to recover from it (see 'pbft docs backups').";
 
     private const string MembershipTableRemedy =
         "Restart no single silo, because it could not join the others again. If the table's store cannot be reached, bring it back. "
@@ -78,7 +79,8 @@ internal static class Doctor
                 )
             );
         if (
-            status.FaultTolerance is null or < 0
+            status.FaultTolerance < 0
+            || (status.FaultTolerance is null && !status.IsConfirmedWorking)
             || !status.Replicas.Any(static replica => replica.Health?.IsReady == true)
         )
         {
@@ -121,6 +123,16 @@ internal static class Doctor
                 replica,
                 $"The silo of replica {replica} cannot rely on Orleans' membership table. {problem}",
                 MembershipTableRemedy
+            );
+        }
+
+        if (health.ClientProblem is { } unreached)
+        {
+            yield return new(
+                "silo-client",
+                replica,
+                $"The silo of replica {replica} has links to peers that its own client cannot reach. {unreached} Its HTTP API, outbox, backups and readiness for proposals need f + 1 replicas, and its receipts need a quorum.",
+                "Let one of the two silos open further connections to the other (see 'pbft docs deployment who-dials-whom')."
             );
         }
 
@@ -210,6 +222,19 @@ internal static class Doctor
 
     private static Finding DescribeOutage(StatusDocument status, bool hasCause)
     {
+        if (status is { FaultTolerance: null, Unanswered: > 0 })
+        {
+            return new(
+                Unknown,
+                null,
+                $"It is unknown whether the cluster works: only {status.Replicas.Length - status.Unanswered} of {status.N} replicas answer here. The others may be down, or only out of reach.",
+                "Check the network from here, and ask the other members what 'pbft doctor' says there. Until then, stop no silo."
+            )
+            {
+                IsError = true,
+            };
+        }
+
         var detail = status
             .Replicas.Select(static replica => replica.Health)
             .Where(static health => health?.IsReady == false)
@@ -218,9 +243,9 @@ internal static class Doctor
         return new(
             "unavailable",
             null,
-            $"{(status.Replicas.Length == status.N ? "The cluster cannot execute requests." : "This silo is not ready.")} {detail}".TrimEnd(),
+            $"{(status.Replicas.Length == status.N ? "The cluster cannot execute requests." : "This silo is not ready, and cannot tell whether the others work without it.")} {detail}".TrimEnd(),
             hasCause
-                ? "Fix what is listed below, and stop no other replica. If a quorum cannot come back, see 'pbft docs backups'."
+                ? "Fix what is listed below, and stop no other replica. The cluster continues by itself once a quorum is back (see 'pbft docs health down-or-out-of-reach')."
                 : "If the silos have just started, ask again in a few seconds. Otherwise read their logs, and check whether their machines are overloaded."
         )
         {
@@ -340,6 +365,12 @@ internal static class Doctor
                 $"Replica {id} does not vote. {why}",
                 "Its log has more, and 'pbft docs members' explains each case."
             ),
+            FederationStatus.Unreachable when status.IsHeard(replica) => new(
+                "unreachable",
+                id,
+                $"Replica {id} cannot be reached from here, but its peers hear it. {why}".TrimEnd(),
+                "Unless it has just stopped, check the network from this machine to it. Clients here get receipts and unordered reads only while they reach a quorum."
+            ),
             _ when replica.Health is null => new(
                 "unreachable",
                 id,
@@ -357,7 +388,7 @@ internal static class Doctor
         return replica.HasNoSilo
             ? "Start its silo. If that runs, it has not joined this Orleans cluster: read its log, and run 'pbft doctor' there. "
                 + "If the membership table was lost, stop all silos, and only then start them."
-            : "Start its silo. If that runs, check the network and the firewall on the way to it.";
+            : "Ask its member whether its silo runs. If so, check the network and the firewall on the way to it.";
     }
 
     /// <summary>

@@ -26,6 +26,7 @@ internal static class FederationStatus
     public static async Task<StatusDocument> FetchAsync(
         ClusterConfiguration configuration,
         KeyPair? keys,
+        MemberDial? dial,
         CancellationToken cancellationToken
     )
     {
@@ -33,12 +34,12 @@ internal static class FederationStatus
         var answers = await Task.WhenAll(
             Enumerable
                 .Range(0, size.Replicas)
-                .Select(i => AskAsync(configuration, new(i), keys?.Certificate, cancellationToken))
+                .Select(i => AskAsync(configuration, new(i), keys?.Certificate, dial, cancellationToken))
         );
         if (answers.All(static answer => answer.Status is null))
         {
             throw new PbftConnectionException(
-                $"No replica answers. {string.Join(' ', answers.Select(static answer => answer.Problem))}",
+                $"No replica answers. {string.Join(' ', answers.Select(static answer => answer.Problem))} {CallErrors.DownOrCutOff}",
                 mayHaveExecuted: false
             );
         }
@@ -88,12 +89,13 @@ internal static class FederationStatus
         ClusterConfiguration configuration,
         ReplicaId replica,
         X509Certificate2? certificate,
+        MemberDial? dial,
         CancellationToken cancellationToken
     )
     {
         var member = configuration.Members[replica.Index];
         var name = $"replica {replica.Index} at {member.Address}";
-        var tls = new PinnedTls(member.IdentityKey, name, certificate);
+        var tls = PinnedTls.Of(member, member.IdentityKey, name, certificate, dial);
         using var handler = tls.CreateHandler(Timeout);
         using var http = new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxDocumentBytes };
         try

@@ -79,7 +79,7 @@ internal static partial class NodeLog
 
     [LoggerMessage(
         EventId = 1307,
-        Message = "This silo could not report its program or its readiness to the cluster, and retries. {Reason}"
+        Message = "This silo could not report its program or its readiness to the cluster, and retries. Until then, proposals that need this silo wait. {Reason}"
     )]
     public static partial void ReportFailed(this ILogger log, LogLevel level, string reason);
 

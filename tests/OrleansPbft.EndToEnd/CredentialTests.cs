@@ -68,7 +68,7 @@ public sealed class CredentialTests
                 $"https://{federation.File.Current.Members[0].Address}/pbft/v1/replica?cluster={federation.File.Id}&epoch=0&from=2&to=0"
             );
             greeting.Headers.Connection.Add("Upgrade");
-            greeting.Headers.Add("Upgrade", "orleans-pbft.replica.v8");
+            greeting.Headers.Add("Upgrade", "orleans-pbft.replica.v9");
 
             using var answer = await http.SendAsync(greeting, Cancelled);
 

@@ -69,6 +69,12 @@ public sealed record ReplicaHealthDocument
     /// </summary>
     public string? MembershipTableProblem { get; init; }
 
+    /// <summary>
+    /// Says which peers the silo's own client has failed to reach for 20 s, although their links work. Null if there
+    /// are none, and outside a federation. Only members of the cluster get this value.
+    /// </summary>
+    public string? ClientProblem { get; init; }
+
     /// <summary>The size and integrity of the replica's state. Null until the replica has started to run.</summary>
     public StateStorageDocument? Storage { get; init; }
 

@@ -68,7 +68,8 @@ public sealed record StatusDocument
     /// </summary>
     /// <remarks>
     /// If <see cref="Replicas"/> has the report of only one replica of the cluster, this is that replica's estimate, or
-    /// null if that replica is not running.
+    /// null if that replica is not running. The value is also null if too few ready replicas have answered for a
+    /// quorum, but those that did not answer could complete one. They may be down, or only out of the asker's reach.
     /// </remarks>
     public int? FaultTolerance
     {
@@ -77,7 +78,7 @@ public sealed record StatusDocument
             if (Replicas.Length < N)
                 return Replicas.FirstOrDefault()?.Health?.FaultTolerance;
             if (Ready.Count() < Quorum)
-                return Ready.Count() - Quorum;
+                return Ready.Count() + Unanswered < Quorum ? Ready.Count() - Quorum : null;
             // Use the highest tolerance that a quorum of replicas confirms. Counting the ready replicas is not enough,
             // because a replica may claim to be ready although no peer receives its messages.
             var confirmed = Ready
@@ -93,6 +94,17 @@ public sealed record StatusDocument
     /// then fetch the status again.
     /// </summary>
     public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static replica => replica.Id)];
+
+    /// <summary>How many replicas did not answer. Those of a local cluster are never out of reach.</summary>
+    internal int Unanswered =>
+        Replicas.Count(static replica =>
+            replica
+                is { State: FederationStatus.Unreachable }
+                    or { State: ReplicaStatusDocument.Silent, Member: not null }
+        );
+
+    /// <summary>True if f + 1 replicas say that they are ready. At least one of them is correct, and has a quorum.</summary>
+    internal bool IsConfirmedWorking => Ready.Count() > F;
 
     /// <summary>
     /// How many ready replicas (those that can vote and reach a quorum) there are beyond a quorum. One is subtracted if
@@ -119,6 +131,12 @@ public sealed record StatusDocument
     /// </exception>
     public static Task<StatusDocument> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
         SiloHttp.GetAsync(endpoint, Path, StatusJson.Default.StatusDocument, cancellationToken);
+
+    /// <summary>True if f + 1 replicas, at least one of them correct, have heard a replica within the last 5 s.</summary>
+    internal bool IsHeard(ReplicaStatusDocument replica) =>
+        Replicas.Count(other =>
+            other.Health?.Peers.Any(peer => peer.Id == replica.Id && peer.State != PeerHealthDocument.Silent) == true
+        ) > F;
 
     private bool IsSafeToStop(ReplicaStatusDocument replica)
     {
@@ -167,6 +185,9 @@ public sealed record ReplicaStatusDocument
     /// <see cref="HaltedBecause"/> says why.
     /// </summary>
     public const string Inactive = "Inactive";
+
+    /// <summary>The <see cref="State"/> of a replica that did not answer the silo that was asked.</summary>
+    internal const string Silent = "Silent";
 
     /// <summary>Creates a placeholder status for a replica whose view and progress are unknown.</summary>
     internal static ReplicaStatusDocument Without(int id, string state) =>

@@ -19,11 +19,11 @@ internal static class EpochSources
     /// The caller's TLS certificate. A member or a client on the access list that identifies itself does not compete
     /// with anonymous callers for the server's capacity.
     /// </param>
-    public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
+    public static EpochSource OfMember(Member member, X509Certificate2? own, MemberDial? dial = null) =>
         (from, cancelled) =>
             FetchAsync(
-                new PinnedTls(pin: null, $"{address}", own).CreateHandler(Timeout),
-                new($"https://{address}"),
+                PinnedTls.Of(member, pin: null, $"{member.Address}", own, dial).CreateHandler(Timeout),
+                new($"https://{member.Address}"),
                 from,
                 cancelled
             );
@@ -78,7 +78,7 @@ internal static class EpochSources
             asked = file;
             file = await FollowAsync(
                 file,
-                file.Current.Members.Select(member => OfMember(member.Address, keys?.Certificate)),
+                file.Current.Members.Select(member => OfMember(member, keys?.Certificate)),
                 cancellationToken
             );
         }

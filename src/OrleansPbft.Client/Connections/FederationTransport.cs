@@ -69,8 +69,8 @@ internal sealed class FederationTransport(
             var problems = _replicas.Select(static replica => replica.Problem).OfType<string>().ToArray();
             return problems.Length == 0
                 ? null
-                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_weakQuorum} are needed. {string.Join(' ', problems)} "
-                    + "The members' operators find the cause with 'pbft doctor', or on one machine with 'pbft cluster list'.";
+                : $"{Connected} of {_replicas.Length} replicas can be reached from here, and {_weakQuorum} are needed. {string.Join(' ', problems)} "
+                    + $"{CallErrors.DownOrCutOff} A cluster on one machine has 'pbft cluster list'.";
         }
     }
 
@@ -91,6 +91,21 @@ internal sealed class FederationTransport(
         }
 
         return any;
+    }
+
+    /// <summary>Connects again to those of the replicas whose last attempt has failed, and returns the failures.</summary>
+    public List<string> Retry(ReplicaSet replicas)
+    {
+        List<string> failures = [];
+        foreach (var (index, replica) in _replicas.Index())
+        {
+            if (!replicas.Contains(new(index)) || replica.Failure is not { } failure)
+                continue;
+            failures.Add(failure);
+            replica.Connect();
+        }
+
+        return failures;
     }
 
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)

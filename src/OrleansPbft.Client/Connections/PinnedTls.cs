@@ -1,8 +1,12 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Security;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
+
+/// <summary>Opens the stream beneath TLS to a member's silo, in place of a plain TCP connection to its address.</summary>
+internal delegate ValueTask<Stream> MemberDial(Member member, CancellationToken cancellationToken);
 
 /// <summary>
 /// Configures TLS to one replica with a pinned key. The replica's certificate must have the identity key that the
@@ -23,9 +27,21 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
     /// </summary>
     public string? Problem => _problem;
 
+    /// <summary>Opens the stream beneath TLS; null to dial the request's address.</summary>
+    public Func<CancellationToken, ValueTask<Stream>>? Dial { get; private init; }
+
+    /// <summary>Configures TLS to a member, over a stream from <paramref name="dial"/> if that is given.</summary>
+    public static PinnedTls Of(Member member, PublicKey? pin, string holder, X509Certificate2? own, MemberDial? dial) =>
+        new(pin, holder, own) { Dial = dial is null ? null : token => dial(member, token) };
+
     /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>
-    public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout) =>
-        TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout);
+    public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout)
+    {
+        var handler = TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout);
+        if (Dial is not null)
+            handler.ConnectCallback = (_, token) => Dial(token);
+        return handler;
+    }
 
     /// <summary>Makes the options of one handshake.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>

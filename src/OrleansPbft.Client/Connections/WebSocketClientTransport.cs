@@ -90,8 +90,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     {
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
         _reached = ReplicaSet.Empty.With(replica);
-        _member = EpochSources.OfMember(address, certificate);
-        _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
+        var member = cluster.Configuration!.Members[replica.Index];
+        _member = EpochSources.OfMember(member, certificate, options.Dial);
+        _tls = PinnedTls.Of(member, member.IdentityKey, _silos[0].Name, certificate, options.Dial);
     }
 
     private WebSocketClientTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time)
@@ -114,6 +115,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private Uri Address => _silos[_siloIndex].Address;
 
     public string? Problem => _problem;
+
+    /// <summary>Why the last attempt to connect has failed; null if it has succeeded, or if there was none.</summary>
+    public string? Failure { get; private set; }
 
     /// <summary>True if nothing has arrived since the last tick of the connection's timer.</summary>
     internal bool IsSilent => Volatile.Read(ref _silentTicks) > 0;
@@ -260,7 +264,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             Stream? tcp = null;
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
                 ?? TlsPolicy.CreateApiHandler(useProxy: !Address.IsLoopback);
-            handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+            handler.ConnectCallback = async (to, token) =>
+                tcp = await (_tls?.Dial?.Invoke(token) ?? PolledStream.ConnectAsync(to.DnsEndPoint, token));
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
             return (true, tcp as PolledStream);
@@ -330,7 +335,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         {
             if (_state == TransportState.Closed)
                 return;
-            _problem = problem;
+            _problem = Failure = problem;
             if (isFinal)
                 _state = TransportState.Closed;
         }
@@ -346,7 +351,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             if (_state == TransportState.Closed)
                 return false;
             _state = TransportState.Connected;
-            _problem = null;
+            _problem = Failure = null;
             _isWanted = false;
             _pump = pump;
         }

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft;
@@ -11,6 +12,9 @@ public sealed record WebSocketTransportOptions
     /// </summary>
     /// <value>Empty by default. Ignored for a federation, where the client connects to all replicas at once.</value>
     internal IReadOnlyList<Uri> OtherSilos { get; init; } = [];
+
+    /// <summary>How a silo's own client reaches the members of its federation; null in other clients.</summary>
+    internal MemberDial? Dial { get; init; }
 
     /// <summary>How long one attempt to connect may take.</summary>
     /// <value>5 s by default.</value>

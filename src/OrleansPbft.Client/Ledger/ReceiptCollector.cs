@@ -55,7 +55,7 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
                 );
             throw new PbftTimeoutException(
                 FormattableString.Invariant(
-                    $"No quorum of replicas signed the receipt of entry {ledgerIndex} within {options.RequestTimeout.TotalSeconds} s. Ask again later."
+                    $"No quorum of replicas signed the receipt of entry {ledgerIndex} within {options.RequestTimeout.TotalSeconds} s. Ask again later.{CallErrors.DescribeLost(current())}"
                 ),
                 mayHaveExecuted: true
             );

@@ -5,10 +5,20 @@ namespace OrleansPbft.Client;
 /// <summary>Makes the exceptions with which calls end.</summary>
 internal sealed class CallErrors(Func<ClientContext> context)
 {
+    /// <summary>Follows a statement that replicas cannot be reached.</summary>
+    public const string DownOrCutOff =
+        "This machine cannot tell whether they are down, or only out of its reach (see 'pbft docs health down-or-out-of-reach').";
+
     /// <summary>
     /// The last exception that occurred while handling a message. A time-out reports it as the inner exception.
     /// </summary>
     public (Exception? Failure, Instant At) LastFailure { get; set; }
+
+    /// <summary>Names the replicas without a connection, in sentences to append; empty if there are none.</summary>
+    public static string DescribeLost(ClientContext context) =>
+        context.Mailbox.Lost is { Count: > 0 } lost
+            ? $" These replicas cannot be reached from here: {string.Join(", ", lost.ToIndexes())}. {DownOrCutOff}"
+            : "";
 
     public PbftException Closed(bool wasSent) =>
         new PbftConnectionException(context().Transport.Problem ?? "The connection was closed.", wasSent);
@@ -45,7 +55,7 @@ internal sealed class CallErrors(Func<ClientContext> context)
             return Disagreement(operation);
         return new PbftTimeoutException(
             call.WasSent
-                ? $"Fewer than {context().Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {outcome}"
+                ? $"Fewer than {context().Cluster.WeakQuorum} replicas gave the same answer within {seconds}. {outcome}{DescribeLost(context())}"
                 : $"The request timed out after {seconds} in the client's queue. {outcome}",
             call.WasSent,
             LastFailure.At >= call.Submitted ? LastFailure.Failure : null

@@ -65,6 +65,8 @@ internal sealed class PolledStream : Stream
         set => throw new NotSupportedException();
     }
 
+    public EndPoint? RemoteEndPoint => _socket.RemoteEndPoint;
+
     /// <summary>True if bytes have arrived that nobody has read yet.</summary>
     public bool HasUnreadBytes
     {

@@ -284,7 +284,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
             MemberStanding.Joining =>
                 $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
             MemberStanding.Removed =>
-                $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop.",
+                $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop, if it can dial the members to ask them.",
             MemberStanding.Superseded =>
                 $"The journal of {folder.Member} was declared lost, so the one in {_directory!.Path} cannot vote again. "
                     + $"Stop this silo, and rename that directory. Put the one that 'declare-lost' has made in its place, or make another: {host.DeclareLostCommand}",

@@ -60,7 +60,13 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
             )
         {
             // Refusals are normal, for example when the other members have just adopted a proposal without this silo.
-            var isUnexpected = failure is PbftNotListedException or not PbftException;
+            // A call without a connection or an answer fails only at its time-out, so that problem has lasted.
+            var isUnexpected =
+                failure
+                is PbftNotListedException
+                    or PbftConnectionException
+                    or PbftTimeoutException
+                    or not PbftException;
             var reason =
                 failure is PbftNotListedException
                     ? $"The cluster does not list its client. Put the listed key in place of {ConfigFolder.ClientKey} in {Folder.Path}, and restart the silo. Or have another member run 'pbft keys allow' for it."

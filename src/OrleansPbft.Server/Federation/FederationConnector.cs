@@ -12,27 +12,58 @@ namespace OrleansPbft.Server;
 /// </summary>
 internal sealed class FederationConnector : IClientConnector, IAsyncDisposable
 {
+    /// <summary>How long connections must fail to be a <see cref="Problem"/>. A peer's restart takes less time.</summary>
+    private static readonly TimeSpan Grace = TimeSpan.FromSeconds(20);
+
+    private readonly ReplicaLinks _links;
+    private readonly TimeProvider _time;
     private readonly KeyPair _key;
     private readonly PbftClientOptions _options;
     private readonly Lazy<EpochFollower> _connection;
     private readonly ConcurrentQueue<PbftClient> _sessions = [];
+    private long _workedAt;
 
     public FederationConnector(
         ReplicaFolder folder,
         CurrentEpoch epochs,
+        ReplicaLinks links,
+        MemberDialer dialer,
         ReplyMonitor monitor,
         IOptions<PbftOptions> options,
         TimeProvider time
     )
     {
+        _links = links;
+        _time = time;
+        _workedAt = time.GetTimestamp();
         _key = folder.ClientKeys;
         _options = new() { RequestTimeout = options.Value.ClientTimeout, Observer = monitor };
         _connection = new(() =>
         {
-            var connection = FederationTransport.Connect(folder.File, _key, new(), epochs.Cluster.Signatures, time);
+            var connection = FederationTransport.Connect(
+                folder.File,
+                _key,
+                new() { Dial = dialer.DialAsync },
+                epochs.Cluster.Signatures,
+                time
+            );
             epochs.Subscribe(connection);
             return connection;
         });
+    }
+
+    /// <inheritdoc cref="Admin.ReplicaHealthDocument.ClientProblem"/>
+    public string? Problem { get; private set; }
+
+    /// <summary>Retries the failed connections to linked peers, and updates <see cref="Problem"/>. One caller at a time.</summary>
+    public void Probe()
+    {
+        var failures = _connection.IsValueCreated
+            ? ((FederationTransport)_connection.Value.Transport).Retry(_links.Linked)
+            : [];
+        if (failures is [])
+            _workedAt = _time.GetTimestamp();
+        Problem = _time.GetElapsedTime(_workedAt) < Grace ? null : string.Join(' ', failures);
     }
 
     public ConnectedClient Connect(KeyPair? key, ChannelWriter<ArrivedReply> mailbox) =>

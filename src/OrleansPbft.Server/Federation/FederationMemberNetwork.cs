@@ -12,6 +12,7 @@ namespace OrleansPbft.Server;
 internal sealed class FederationMemberNetwork(
     ReplicaFolder folder,
     ReplicaLinks links,
+    MemberDialer dialer,
     NodeThread thread,
     SiloClients clients,
     IHostApplicationLifetime lifetime
@@ -34,10 +35,10 @@ internal sealed class FederationMemberNetwork(
     }
 
     protected override EpochSource EpochSourceOf(EpochContext cluster, ReplicaId peer) =>
-        EpochSources.OfMember(cluster.Configuration!.Members[peer.Index].Address, folder.Certificate);
+        EpochSources.OfMember(cluster.Configuration!.Members[peer.Index], folder.Certificate, dialer.DialAsync);
 
     protected override Task<StatusDocument> FetchStatusAsync(ClusterFile file, CancellationToken cancellationToken) =>
-        FederationStatus.FetchAsync(file.Current, folder.Identity, cancellationToken);
+        FederationStatus.FetchAsync(file.Current, folder.Identity, dialer.DialAsync, cancellationToken);
 
     private ReplicaLinks.OfEpoch CreateLinks(EpochContext cluster, ReplicaHost replica, X509Certificate2 certificate) =>
         links.Create(

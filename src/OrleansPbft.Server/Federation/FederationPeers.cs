@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 /// Sends a replica's messages in a federation: to a peer over its link, and to a client over that client's connection
 /// to this process.
 /// </summary>
-internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) : IPeers
+internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies, FederationConnector client) : IPeers
 {
     public void Send(ReplicaId from, ReplicaId to, in Envelope envelope) =>
         links.Send(to, envelope.Bytes, envelope.Trace);
@@ -26,6 +26,7 @@ internal sealed class FederationPeers(ReplicaLinks links, ReplyRouter replies) :
         return health with
         {
             Peers = [.. health.Peers.Select(peer => peer with { LinkProblem = problems.GetValueOrDefault(peer.Id) })],
+            ClientProblem = client.Problem,
         };
     }
 

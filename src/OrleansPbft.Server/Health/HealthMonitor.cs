@@ -10,7 +10,8 @@ internal sealed class HealthMonitor(
     SiloNodes nodes,
     CoalescingTimeProvider time,
     ILogger<HealthMonitor> log,
-    MembershipTableMonitor? membershipTable = null
+    MembershipTableMonitor? membershipTable = null,
+    FederationConnector? client = null
 ) : PeriodicService(HealthTracker.Interval, time)
 {
     /// <summary>
@@ -28,18 +29,24 @@ internal sealed class HealthMonitor(
     public Action? OnHalted { get; set; }
 
     /// <summary>
-    /// Healthy if a replica of this silo can vote and has a quorum. A problem with Orleans' membership table makes the
-    /// silo only degraded, because the silo still serves its clients.
+    /// Healthy if a replica of this silo can vote and has a quorum. A problem with Orleans' membership table or with
+    /// the silo's own client makes the silo only degraded, because the silo still serves other clients.
     /// </summary>
     public HealthCheckResult CheckReadiness()
     {
         var replicas = Check([.. nodes.All.Select(static replica => replica.Health)]);
-        return membershipTable is { HasProblem: true }
-            ? new(
+        var problem =
+            membershipTable is { HasProblem: true }
+                ? "Orleans' membership table is lost or cannot be read. Run 'pbft doctor' before you restart any silo."
+            : client?.Problem is { } unreached
+                ? $"Its HTTP API, outbox, backups and readiness for proposals may fail, because its own client lacks connections. {unreached}"
+            : null;
+        return problem is null
+            ? replicas
+            : new(
                 replicas.Status == HealthStatus.Healthy ? HealthStatus.Degraded : replicas.Status,
-                $"{replicas.Description} Orleans' membership table is lost or cannot be read. Run 'pbft doctor' before you restart any silo."
-            )
-            : replicas;
+                $"{replicas.Description} {problem}"
+            );
     }
 
     private HealthCheckResult Check(ReplicaHealthDocument[] replicas) =>
@@ -83,12 +90,13 @@ internal sealed class HealthMonitor(
             OnHalted?.Invoke();
         if (_ticks++ % TicksPerCalmCheck != 0 && _availability.IsCalm)
             return default;
+        client?.Probe();
         var all = nodes.All;
         ReplicaHealthDocument[] reports = [.. all.Select(static replica => replica.Health)];
         LogReadiness(reports);
         if (all is [var replica, ..])
         {
-            var health = membershipTable?.AddProblem(reports[0]) ?? reports[0];
+            var health = membershipTable?.AddProblem(reports[0]) ?? reports[0] with { ClientProblem = client?.Problem };
             foreach (var finding in Doctor.ExamineMachine(replica.Id.Index, health))
                 Warn(finding);
         }

@@ -17,7 +17,14 @@ internal static class FederationSetup
     {
         services.AddSingleton<IPeers, FederationPeers>();
         services.AddSingleton<IClientGateway, FederationGateway>();
-        services.AddSingleton<IClientConnector, FederationConnector>();
+        services.AddSingleton<FederationConnector>();
+        services.AddSingleton<IClientConnector>(static provider => provider.GetRequiredService<FederationConnector>());
+        services.AddSingleton(static provider =>
+            ActivatorUtilities.CreateInstance<MemberDialer>(
+                provider,
+                provider.GetRequiredService<ReplicaFolder>().Member
+            )
+        );
         services.AddSingleton<MemberNetwork, FederationMemberNetwork>();
         services.AddSingleton(static provider =>
         {

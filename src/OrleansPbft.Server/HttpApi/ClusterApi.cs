@@ -143,6 +143,7 @@ internal static class ClusterApi
                     ],
                     Throttles = [.. health.Throttles.Select(static throttle => throttle with { Client = null })],
                     Peers = [.. health.Peers.Select(static peer => peer with { LinkProblem = null })],
+                    ClientProblem = null,
                 },
             };
 

@@ -18,7 +18,7 @@ internal sealed class StatusCollector(
 )
 {
     /// <summary>The state of a replica that does not answer.</summary>
-    public const string Silent = "Silent";
+    public const string Silent = ReplicaStatusDocument.Silent;
 
     private static readonly TimeSpan AnswerTimeout = TimeSpan.FromSeconds(2);
 

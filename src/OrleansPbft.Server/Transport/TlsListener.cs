@@ -5,6 +5,7 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -24,6 +25,14 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
     private const int Backlog = 512;
 
     private readonly List<IPEndPoint> _endpoints = [];
+    private readonly Channel<ConnectionContext> _opened = Channel.CreateUnbounded<ConnectionContext>();
+
+    /// <summary>
+    /// Serves a stream that this process has opened as if the TLS port had accepted it, with the same handshake, checks
+    /// and limits. The port disposes of the stream.
+    /// </summary>
+    public void Serve(Stream stream, EndPoint? remote) =>
+        _opened.Writer.TryWrite(new TlsConnection(local: null, remote, stream));
 
     /// <summary>Makes Kestrel bind this endpoint with this transport.</summary>
     public void Add(ListenOptions listen) => _endpoints.Add(listen.IPEndPoint!);
@@ -42,7 +51,7 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
                 socket.DualMode = true;
             socket.Bind(endpoint);
             socket.Listen(Backlog);
-            return new(new Listener(socket));
+            return new(new Listener(socket, _opened));
         }
         catch (SocketException failure)
         {
@@ -53,15 +62,29 @@ internal sealed class TlsListenerFactory : IConnectionListenerFactory, IConnecti
         }
     }
 
-    private sealed class Listener(Socket socket) : IConnectionListener
+    private sealed class Listener(Socket socket, ChannelReader<ConnectionContext> opened) : IConnectionListener
     {
         private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(10);
 
         private volatile bool _isUnbound;
+        private Task<ConnectionContext?>? _accepting;
+        private Task<ConnectionContext?>? _reading;
 
         public EndPoint EndPoint { get; } = socket.LocalEndPoint!;
 
         public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+        {
+            _accepting ??= AcceptSocketAsync(cancellationToken);
+            _reading ??= opened.ReadAsync(cancellationToken).AsTask()!;
+            var first = await Task.WhenAny(_reading, _accepting);
+            if (first == _accepting)
+                _accepting = null;
+            else
+                _reading = null;
+            return await first;
+        }
+
+        private async Task<ConnectionContext?> AcceptSocketAsync(CancellationToken cancellationToken)
         {
             while (!_isUnbound)
             {
@@ -101,18 +124,19 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 {
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly Socket _socket;
+    private readonly Socket? _socket; // null if the port has not accepted the connection itself
     private readonly Stream _tcp;
     private readonly SslStream _tls;
     private readonly CancellationTokenSource _closed = new();
 
     public TlsConnection(Socket socket)
+        : this(socket.LocalEndPoint, socket.RemoteEndPoint, StreamOf(socket)) => _socket = socket;
+
+    public TlsConnection(EndPoint? local, EndPoint? remote, Stream tcp)
     {
-        LocalEndPoint = socket.LocalEndPoint;
-        RemoteEndPoint = socket.RemoteEndPoint;
-        socket.NoDelay = true;
-        _socket = socket;
-        _tcp = SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
+        LocalEndPoint = local;
+        RemoteEndPoint = remote;
+        _tcp = tcp;
         _tls = new(_tcp);
         Input = PipeReader.Create(_tls, new(leaveOpen: true, useZeroByteReads: true));
         Output = new AbortingWriter(this, PipeWriter.Create(_tls, new(leaveOpen: true)));
@@ -169,7 +193,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
     {
         try
         {
-            return context.Features.GetRequiredFeature<TlsConnection>()._socket.Poll(0, SelectMode.SelectRead);
+            return context.Features.GetRequiredFeature<TlsConnection>()._socket?.Poll(0, SelectMode.SelectRead) == true;
         }
         catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
         {
@@ -196,7 +220,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
     {
         try
         {
-            _socket.LingerState = new(enable: true, seconds: 0);
+            _socket?.LingerState = new(enable: true, seconds: 0);
         }
         catch (Exception failure) when (failure is SocketException or ObjectDisposedException)
         {
@@ -214,6 +238,12 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         await _tls.DisposeAsync();
         ClientCertificate?.Dispose();
         await base.DisposeAsync();
+    }
+
+    private static Stream StreamOf(Socket socket)
+    {
+        socket.NoDelay = true;
+        return SocketPoller.IsSupported ? new PolledStream(socket) : new NetworkStream(socket, ownsSocket: true);
     }
 
     private async Task<bool> TryAuthenticateAsync(SslServerAuthenticationOptions options)

@@ -260,7 +260,12 @@ internal sealed class Federation : FederationRig<ProgramProcess>, IAsyncDisposab
     /// <summary>The status of every replica, in the newest epoch that a running silo has entered.</summary>
     public Task<StatusDocument> StatusAsync() =>
         Silos is null
-            ? FederationStatus.FetchAsync(Newest().Current, keys: null, TestContext.Current.CancellationToken)
+            ? FederationStatus.FetchAsync(
+                Newest().Current,
+                keys: null,
+                dial: null,
+                TestContext.Current.CancellationToken
+            )
             : StatusDocument.FetchAsync(Silos[Running[0]], TestContext.Current.CancellationToken);
 
     /// <summary>Waits until a replica works and has executed what the others have executed by now.</summary>

@@ -8,6 +8,25 @@ namespace OrleansPbft.ClientConsole.Tests;
 public sealed class ConsoleIoTests
 {
     [Theory]
+    [InlineData(true, "yes", true)]
+    [InlineData(true, "y", false)]
+    [InlineData(true, "", false)]
+    [InlineData(false, "", true)]
+    public async Task A_person_at_a_terminal_must_confirm_with_yes(bool isTerminal, string typed, bool continues)
+    {
+        await using var errors = new StringWriter();
+        using var input = new StringReader(typed);
+        var io = new ConsoleIo(input, TextWriter.Null, errors) { ReadsTerminal = isTerminal };
+
+        var refusal = await Record.ExceptionAsync(() =>
+            io.ConfirmAsync("For good.", TestContext.Current.CancellationToken)
+        );
+
+        Assert.Equal(continues ? null : typeof(UsageException), refusal?.GetType());
+        Assert.Equal(isTerminal, errors.ToString().Contains("For good.", StringComparison.Ordinal));
+    }
+
+    [Theory]
     [InlineData(null, "xterm-256color", true)]
     [InlineData(null, null, true)]
     [InlineData("", "xterm", true)]

@@ -293,6 +293,48 @@ public sealed class DoctorTests
         Assert.EndsWith("There is no quorum. None is safe to stop.", result.Text, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(2, 0, "degraded", "Only 2 of 4 replicas answer here, but they have a quorum.")]
+    [InlineData(1, 0, "unknown", "Only 1 of 4 replicas answer here, so it is unknown whether there is a quorum.")]
+    [InlineData(0, 1, "unknown", "It is unknown whether the cluster works")]
+    [InlineData(1, 1, "unknown", "It is unknown whether the cluster works")]
+    [InlineData(0, 2, "unhealthy", "The cluster cannot execute requests.")]
+    public void A_verdict_on_the_cluster_needs_f_plus_1_replicas(int ready, int unready, string verdict, string text)
+    {
+        var result = DoctorCommand.Describe(PartlyReached(ready, unready));
+
+        Assert.Equal(verdict, (string?)result.Json["status"]);
+        Assert.Equal(verdict == "degraded" ? ExitCode.Degraded : ExitCode.Failure, result.ExitCode);
+        Assert.Contains(text, result.Text, StringComparison.Ordinal);
+        Assert.EndsWith("None is safe to stop.", result.Text, StringComparison.Ordinal);
+        Assert.DoesNotContain("backups", result.Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(1, "Replica 3 does not answer.")]
+    [InlineData(2, "Replica 3 cannot be reached from here, but its peers hear it.")]
+    public void A_replica_counts_as_heard_if_f_plus_1_peers_say_so(int ready, string cause) =>
+        Assert.Contains(cause, DoctorCommand.Describe(PartlyReached(ready, 0)).Text, StringComparison.Ordinal);
+
+    [Fact]
+    public void A_silo_without_a_quorum_does_not_speak_for_the_cluster()
+    {
+        var own = Healthy(0).Health! with { IsReady = false, FaultTolerance = -2 };
+
+        var result = DoctorCommand.Describe(Status(Healthy(0) with { Health = own }));
+
+        Assert.Contains("cannot tell whether the others work without it", result.Text, StringComparison.Ordinal);
+        Assert.Contains("It may be the one that is cut off.", result.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_silo_whose_client_lacks_connections_is_reported_with_what_that_blocks() =>
+        AssertWarning(
+            ExamineHealth(static health => health with { ClientProblem = "replica 1 cannot be reached." }),
+            "silo-client",
+            "replica 1 cannot be reached. Its HTTP API, outbox, backups and readiness for proposals need"
+        );
+
     [Fact]
     public void A_silo_of_a_federation_reports_the_health_of_its_peers()
     {
@@ -517,6 +559,29 @@ public sealed class DoctorTests
 
         Assert.Contains("It hangs.", result.Text, StringComparison.Ordinal);
         Assert.DoesNotContain("--endpoint", result.Text, StringComparison.Ordinal);
+    }
+
+    /// <summary>The first replicas answer. Those that are ready hear all others, and the rest cannot be reached.</summary>
+    private static StatusDocument PartlyReached(int ready, int unready)
+    {
+        return Status([.. Enumerable.Range(0, 4).Select(Describe)]);
+
+        ReplicaStatusDocument Describe(int id) =>
+            id >= ready + unready
+                ? Replica(id, 0, "", FederationStatus.Unreachable)
+                : Healthy(id) with
+                {
+                    Health = Healthy(id).Health! with
+                    {
+                        IsReady = id < ready,
+                        Peers =
+                        [
+                            .. from peer in Enumerable.Range(0, 4)
+                            where id < ready && peer != id
+                            select new PeerHealthDocument { Id = peer, State = PeerHealthDocument.Available },
+                        ],
+                    },
+                };
     }
 
     private static ReplicaStatusDocument Healthy(int id) =>

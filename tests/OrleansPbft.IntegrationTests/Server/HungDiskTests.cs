@@ -43,7 +43,12 @@ public sealed class HungDiskTests : IDisposable
         var put = new KeyValueClient(client).PutAsync("key", new byte[1], cancellationToken: Cancelled);
         await WhenAsync(HealthStatus.Unhealthy);
         var report = await checks.CheckHealthAsync(Cancelled);
-        var status = await FederationStatus.FetchAsync(founded.Current, TestMembers.Key("a/client"), Cancelled);
+        var status = await FederationStatus.FetchAsync(
+            founded.Current,
+            TestMembers.Key("a/client"),
+            dial: null,
+            Cancelled
+        );
 
         Assert.False(put.IsCompleted);
         Assert.Contains("has waited for its disk", report.Entries["pbft-ready"].Description, StringComparison.Ordinal);

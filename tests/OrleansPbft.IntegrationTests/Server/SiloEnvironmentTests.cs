@@ -102,7 +102,7 @@ public sealed class SiloEnvironmentTests : IAsyncLifetime
             select limiter.ServeAsync(RequestOf(key), _ => unread.Task),
         ];
         using var certificate = TlsCertificate.Create(TestMembers.Key(asker));
-        var source = EpochSources.OfMember(_founded.Current.Members[0].Address, certificate);
+        var source = EpochSources.OfMember(_founded.Current.Members[0], certificate);
 
         var followed = await EpochSources.FollowAsync(_founded, [source], TestContext.Current.CancellationToken);
 

@@ -77,7 +77,7 @@ export class ClusterView {
     setText(byId('quorum-left-unit'), spare >= 0 ? 'more may fail' : 'quorum');
     setText(byId('quorum-detail'), spare >= 0
       ? `${up} of ${status.n} replicas work, ${status.quorum} are a quorum${accused.length > 0 ? `. Accused of a fault: ${list(accused.map((seat) => `replica ${seat.id}`))}` : ''}`
-      : `Fewer than ${status.quorum} of ${status.n} replicas work together. The cluster may stop or give wrong answers`);
+      : `Fewer than ${status.quorum} of ${status.n} replicas work together${members.length > 0 ? ', as far as this silo can see' : ''}. The cluster may stop or give wrong answers`);
     const why = members.some((replica) => replica.health?.membershipTableProblem) ? 'the membership table has a problem' : 'no quorum of sound replicas would remain';
     const safe = members.filter((replica) => status.safeToStop.includes(replica.id)).map((replica) => replica.member);
     setText(byId('quorum-stop'), members.length === 0 ? ''

@@ -200,6 +200,9 @@ internal sealed class LinkConnection
         {
             case [ReplicaProtocol.KeepAlive]:
                 return null;
+            case [ReplicaProtocol.Dial]:
+                _link.OnAskedToDial();
+                return null;
             case [ReplicaProtocol.Close, var cause]:
                 return (LinkEnd.ByPeer, ((LinkEnd)cause).DescribeAsTold());
             case [ReplicaProtocol.Epoch, .. { Length: sizeof(long) } number]:

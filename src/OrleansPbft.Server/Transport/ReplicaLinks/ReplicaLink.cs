@@ -27,6 +27,7 @@ namespace OrleansPbft.Server;
 internal sealed class ReplicaLink(
     LinkRoute first,
     ReplicaLinkOptions options,
+    TlsListenerFactory listener,
     ReplicaLinkMetrics metrics,
     TimeProvider time,
     ILogger log
@@ -149,6 +150,26 @@ internal sealed class ReplicaLink(
         }
 
         _route.Inbox.Forget(_route.Peer);
+    }
+
+    /// <summary>Asks the peer for a greeting that can become a reverse connection. False without a connection.</summary>
+    public bool TryAskToDial()
+    {
+        lock (_gate)
+        {
+            if (_isOpen)
+                _pump.AddDroppingOldest(new(LinkNotice.Replica), new[] { ReplicaProtocol.Dial });
+            else
+                _connection?.Notify([ReplicaProtocol.Dial]);
+            return _connection is not null;
+        }
+    }
+
+    /// <summary>Dials beside the current connection. That counts against the rate of the peer's own connections.</summary>
+    public void OnAskedToDial()
+    {
+        if (_pace.TryTake(time.GetTimestamp()))
+            Task.Run(() => DialAsync(_route)).Ignore();
     }
 
     /// <summary>Notes why a greeting of the peer was refused.</summary>
@@ -298,17 +319,21 @@ internal sealed class ReplicaLink(
     {
         using var late = new CancellationTokenSource(options.ConnectTimeout, time);
         PinnedTls? pinned = null;
+        Stream? owned = null;
         try
         {
-            await using var tcp = await PolledStream.ConnectAsync(
-                new(route.Address.Host, route.Address.Port),
-                late.Token
-            );
-            await using var tls = new SslStream(tcp);
+            var tcp = owned = await PolledStream.ConnectAsync(new(route.Address.Host, route.Address.Port), late.Token);
+            var tls = new SslStream(tcp);
+            owned = tls;
             pinned = new(route.PeerKey, route.PeerName, route.Self.Certificate);
             await tls.AuthenticateAsClientAsync(pinned.CreateOptions(route.Address.Host), late.Token);
-            if (await GreetAsync(route, tcp, tls, late.Token) is { } connection)
+            var (connection, isReversed) = await GreetAsync(route, tcp, tls, late.Token);
+            if (connection is not null)
                 await connection.RunAsync(route.Epoch);
+            if (!isReversed)
+                return;
+            listener.Serve(tls, (tcp as PolledStream)?.RemoteEndPoint ?? (tcp as NetworkStream)?.Socket.RemoteEndPoint);
+            owned = null;
         }
         catch (OperationCanceledException)
         {
@@ -329,9 +354,18 @@ internal sealed class ReplicaLink(
             else
                 OnDialFailed(route, LogLevel.Information, $"{route.PeerName} cannot be reached: {cause}.");
         }
+        finally
+        {
+            await (owned?.DisposeAsync() ?? default);
+        }
     }
 
-    private async Task<LinkConnection?> GreetAsync(LinkRoute route, Stream tcp, SslStream tls, CancellationToken late)
+    private async Task<(LinkConnection? Connection, bool IsReversed)> GreetAsync(
+        LinkRoute route,
+        Stream tcp,
+        SslStream tls,
+        CancellationToken late
+    )
     {
         await _greeting.WaitAsync(late);
         try
@@ -341,13 +375,17 @@ internal sealed class ReplicaLink(
             var isWithdrawn = _connection is not null || _end is not null;
             var query = ReplicaProtocol.QueryOf(route.Self, route.Peer, isWithdrawn);
             var (status, refusal) = await ReplicaProtocol.GreetAsync(tls, route.Address, query, late);
-            if (status == StatusCodes.Status101SwitchingProtocols)
+            var isUpgraded = status == StatusCodes.Status101SwitchingProtocols;
+            if (isUpgraded && refusal is null)
             {
                 metrics.OnDialled(route.Peer.Index, isOpen: true);
-                return Open(tcp, tls, route.Epoch);
+                return (Open(tcp, tls, route.Epoch), false);
             }
 
-            var atLeast = refusal == nameof(LinkRefusal.Epoch) ? OtherEpochWait : TimeSpan.Zero;
+            // After a reverse connection, dial again soon, because the peer may need another.
+            lock (_gate)
+                _backoff = isUpgraded ? options.ReconnectAfter : _backoff;
+            var atLeast = refusal == nameof(LinkRefusal.Epoch) && !isUpgraded ? OtherEpochWait : TimeSpan.Zero;
             var passes = refusal is nameof(LinkRefusal.Epoch) or nameof(LinkRefusal.Stopping);
             OnDialFailed(
                 route,
@@ -355,7 +393,7 @@ internal sealed class ReplicaLink(
                 LinkRefusals.Describe(status, refusal, route),
                 atLeast
             );
-            return null;
+            return (null, isUpgraded);
         }
         finally
         {

@@ -23,6 +23,8 @@ internal static class ReplicaLinkExtensions
         services.TryAddSingleton(TimeProvider.System);
         services.TryAddSingleton<CoalescingTimeProvider>();
         services.TryAddSingleton<ReplicaLinks>();
+        services.TryAddSingleton<ReverseConnections>();
+        services.TryAddSingleton<TlsListenerFactory>();
         services.TryAddEnumerable(ServiceDescriptor.Singleton<IStartupFilter, HandshakeLog.Filter>());
         services.AddHostedService(static provider => provider.GetRequiredService<ReplicaLinks>());
         return services;
@@ -30,7 +32,11 @@ internal static class ReplicaLinkExtensions
 
     /// <summary>Adds the transport that <see cref="UsePbftTls"/> needs to a web server. Call it after UseKestrel.</summary>
     public static IServiceCollection AddPbftTlsTransport(this IServiceCollection services) =>
-        services.AddSingleton<IConnectionListenerFactory, TlsListenerFactory>();
+        services
+            .AddSingleton<TlsListenerFactory>()
+            .AddSingleton<IConnectionListenerFactory>(static provider =>
+                provider.GetRequiredService<TlsListenerFactory>()
+            );
 
     /// <summary>Serves the links from peers.</summary>
     public static IEndpointConventionBuilder MapPbftReplicaLinks(this IEndpointRouteBuilder endpoints)
@@ -64,7 +70,7 @@ internal static class ReplicaLinkExtensions
         );
         var guard = new ConnectionGuard(services, maxConnections);
         var options = TlsOptionsOf(certificate);
-        services.GetServices<IConnectionListenerFactory>().OfType<TlsListenerFactory>().Single().Add(listen);
+        services.GetRequiredService<TlsListenerFactory>().Add(listen);
         listen.Protocols = HttpProtocols.Http1;
         listen.Use(handshakes.Around);
         listen.Use(guard.AroundHandshake);

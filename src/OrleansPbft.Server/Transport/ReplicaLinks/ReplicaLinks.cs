@@ -4,6 +4,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -18,6 +19,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     private readonly TimeProvider _time;
     private readonly ILogger _log;
     private readonly ReplicaPort _port;
+    private readonly TlsListenerFactory _listener;
     private readonly CancellationTokenRegistration _started;
     private readonly Lock _gate = new();
     private volatile OfEpoch? _current; // written under _gate
@@ -28,6 +30,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
     /// <summary>Creates the service. It has no links until <see cref="Connect"/> is called.</summary>
     public ReplicaLinks(
         IOptions<ReplicaLinkOptions> options,
+        TlsListenerFactory listener,
+        ReverseConnections reverse,
         IMeterFactory meters,
         IHostApplicationLifetime lifetime,
         CoalescingTimeProvider time,
@@ -38,7 +42,8 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         _metrics = new(meters.Create(PbftTelemetry.Name));
         _time = time;
         _log = log;
-        _port = new(_metrics, time, log);
+        _port = new(reverse, _metrics, time, log);
+        _listener = listener;
         _metrics.Observe(() => GetStatus().Select(static link => (link.Peer, link.QueuedBytes)));
 
         // Dial only once this silo is listening. A peer that loses a link dials back at once, and would take a refused
@@ -70,7 +75,7 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
                     .Select(i =>
                         i == self.Replica.Index
                             ? null
-                            : new ReplicaLink(new(self, new(i), inbox), _options, _metrics, _time, _log)
+                            : new ReplicaLink(new(self, new(i), inbox), _options, _listener, _metrics, _time, _log)
                     ),
             ]
         );
@@ -151,6 +156,9 @@ internal sealed class ReplicaLinks : IHostedLifecycleService, IDisposable
         if (!isOfCorrectPeers)
             _current?.Links.ElementAtOrDefault(peer.Index)?.OnRejected();
     }
+
+    /// <summary>Asks the peer with an identity key to dial this silo once more. False if that peer is not connected.</summary>
+    public bool TryAskToDial(PublicKey peer) => Links.Any(link => link.Route.PeerKey == peer && link.TryAskToDial());
 
     /// <summary>The state of the link with each peer.</summary>
     public LinkStatus[] GetStatus() => [.. Links.Select(static link => link.GetStatus())];

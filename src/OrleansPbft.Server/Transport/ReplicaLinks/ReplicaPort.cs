@@ -9,7 +9,12 @@ namespace OrleansPbft.Server;
 /// reason, if it is not the replica that it claims to be, or has another cluster, epoch or protocol version.
 /// Thread-safe.
 /// </summary>
-internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time, ILogger log)
+internal sealed class ReplicaPort(
+    ReverseConnections reverse,
+    ReplicaLinkMetrics metrics,
+    TimeProvider time,
+    ILogger log
+)
 {
     private const int MaxQuotedLength = 64;
     private const string DuplicateDetail = "Both sides have dialed, and the other connection is used.";
@@ -38,7 +43,8 @@ internal sealed class ReplicaPort(ReplicaLinkMetrics metrics, TimeProvider time,
             if (reason == LinkRefusal.Penalty)
                 await Task.Delay(PenaltyAnswer, time);
             Report(Caller.Of(context), route, link, reason, detail);
-            await RefuseAsync(context, reason, detail);
+            if (!await reverse.TryReverseAsync(context, reason))
+                await RefuseAsync(context, reason, detail);
         }
         else if (!await link!.TryAcceptAsync(context, route!.Epoch, () => _refusals.Forget(route.Peer)))
         {

@@ -21,7 +21,7 @@ internal static class ReplicaProtocol
     public const string Path = "/pbft/v1/replica";
 
     /// <summary>The name of this version of the protocol, in the header <c>Upgrade</c>.</summary>
-    public const string Version = "orleans-pbft.replica.v8";
+    public const string Version = "orleans-pbft.replica.v9";
 
     /// <summary>The header with the reason for a refusal.</summary>
     public const string RefusedHeader = "Pbft-Refused";
@@ -30,6 +30,7 @@ internal static class ReplicaProtocol
     public const byte KeepAlive = LinkNotice.KeepAliveKind;
     public const byte Epoch = 4;
     public const byte Close = 5;
+    public const byte Dial = 6;
 
     private const int MaxAnswerBytes = 4 << 10;
 

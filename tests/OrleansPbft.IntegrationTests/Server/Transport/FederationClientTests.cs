@@ -100,7 +100,11 @@ public sealed class FederationClientTests : IAsyncDisposable
 
         Assert.IsType<PbftConnectionException>(failure);
         Assert.Equal("{0,1}", outcome.Replicas.ToString());
-        Assert.Contains("1 of 4 replicas can be reached, and 2 are needed", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "1 of 4 replicas can be reached from here, and 2 are needed",
+            failure.Message,
+            StringComparison.Ordinal
+        );
         Assert.Contains(
             $"The certificate of replica 2 at {_cluster.Addresses[2]} has the key {other.PublicKey.Fingerprint}",
             failure.Message,

@@ -166,7 +166,7 @@ public sealed class LinkIdentityTests : IDisposable
         );
 
         Assert.Contains(
-            "(Version): It asks for the protocol 'websocket', but this silo supports only 'orleans-pbft.replica.v8'",
+            "(Version): It asks for the protocol 'websocket', but this silo supports only 'orleans-pbft.replica.v9'",
             await zero.Log.LineAsync("Refused a link from replica 1"),
             StringComparison.Ordinal
         );
@@ -178,7 +178,7 @@ public sealed class LinkIdentityTests : IDisposable
     /// </summary>
     [Theory]
     [InlineData(null, "answers 404 to GET /pbft/v1/replica: it is not an OrleansPbft silo, or has another version")]
-    [InlineData("Version", "speaks no version of the protocol that this silo supports (orleans-pbft.replica.v8)")]
+    [InlineData("Version", "speaks no version of the protocol that this silo supports (orleans-pbft.replica.v9)")]
     [InlineData("<script>\n", "answers 400 to GET /pbft/v1/replica")]
     public async Task A_silo_with_an_old_version_is_not_reported_as_down(string? reason, string expected)
     {

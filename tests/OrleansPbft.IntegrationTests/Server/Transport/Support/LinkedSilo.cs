@@ -6,6 +6,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Client;
@@ -42,6 +43,7 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         builder.Services.AddPbftReplicaLinks().Configure<ReplicaLinkOptions>(options => configure?.Invoke(options));
         _app = builder.Build();
         _app.MapPbftReplicaLinks();
+        _app.MapPost("/echo", EchoAsync);
         Counted = new(_app.Services.GetRequiredService<IMeterFactory>());
     }
 
@@ -50,6 +52,8 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
     public CountedMeasurements Counted { get; }
 
     public ReplicaLinks Links => _app.Services.GetRequiredService<ReplicaLinks>();
+
+    public ReverseConnections Reverse => _app.Services.GetRequiredService<ReverseConnections>();
 
     public SocketPoller? Poller => _thread?.Poller;
 
@@ -114,6 +118,10 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         return socket;
     }
 
+    /// <summary>Creates the dialer of this silo, as the silo of a member.</summary>
+    public MemberDialer DialerOf(string member) =>
+        ActivatorUtilities.CreateInstance<MemberDialer>(_app.Services, member);
+
     public void Enter(LinkIdentity self) => Links.Connect(Links.Create(self, this));
 
     /// <summary>Waits for a state that no event reports.</summary>
@@ -154,5 +162,14 @@ internal sealed class LinkedSilo : IPeerInbox, IAsyncDisposable
         await _app.DisposeAsync();
         _thread?.Dispose();
         Counted.Dispose();
+    }
+
+    /// <summary>Answers with the request's body, and names the client whose key the connection has proven.</summary>
+    private static async Task EchoAsync(HttpContext context)
+    {
+        using var body = new MemoryStream();
+        await context.Request.Body.CopyToAsync(body, context.RequestAborted);
+        context.Response.Headers["Caller"] = $"{Caller.Of(context).Client}";
+        await context.Response.Body.WriteAsync(body.ToArray(), context.RequestAborted);
     }
 }
