@@ -26,9 +26,10 @@ internal static class MessageEncoding
     public const int StatusBodyBytes = (5 * sizeof(long)) + sizeof(byte);
 
     /// <summary>
-    /// Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled ‖ flush time.
+    /// Bytes of a HEALTH body: view ‖ last executed ‖ time ‖ heard peers ‖ condition ‖ stalled ‖ flush time ‖
+    /// peers with clocks ahead.
     /// </summary>
-    public const int HealthBodyBytes = (5 * sizeof(long)) + (2 * sizeof(byte));
+    public const int HealthBodyBytes = (6 * sizeof(long)) + (2 * sizeof(byte));
 
     /// <summary>Bytes of a SUSPECT body: view ‖ time ‖ final.</summary>
     public const int SuspectBodyBytes = (2 * sizeof(long)) + sizeof(byte);
@@ -374,6 +375,7 @@ internal static class MessageEncoding
             || !reader.TryReadByte(out var stalled)
             || stalled > 1
             || !reader.TryReadNumber(min: 0, out var flush)
+            || !reader.TryReadInt64(out var ahead)
             || reader.Remaining > 0
         )
             return RejectReason.Malformed;
@@ -382,6 +384,7 @@ internal static class MessageEncoding
             {
                 At = new(at),
                 Hears = new((ulong)hears),
+                SeesAhead = new((ulong)ahead),
                 Condition = (ReplicaCondition)condition,
                 IsStalled = stalled == 1,
                 FlushMicroseconds = flush,

@@ -11,6 +11,12 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
     /// <summary>The peers from which the sender has recently received a HEALTH.</summary>
     public ReplicaSet Hears { get; init; }
 
+    /// <summary>
+    /// The peers whose clocks are over a second ahead of the sender's. A delay cannot feign that, whereas a delayed
+    /// message looks like one from a clock that is behind.
+    /// </summary>
+    public ReplicaSet SeesAhead { get; init; }
+
     public ReplicaCondition Condition { get; init; }
 
     /// <summary>
@@ -38,8 +44,9 @@ internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, Rep
         writer.WriteByte((byte)Condition);
         writer.WriteByte(IsStalled ? (byte)1 : (byte)0);
         writer.WriteInt64(FlushMicroseconds);
+        writer.WriteInt64((long)SeesAhead.Bits);
     }
 
     public override string ToString() =>
-        $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} flush:{FlushMicroseconds}us from {Sender}";
+        $"HEALTH {View} {Condition}{(IsStalled ? " stalled" : "")} e:{LastExecuted} hears {Hears} ahead {SeesAhead} flush:{FlushMicroseconds}us from {Sender}";
 }

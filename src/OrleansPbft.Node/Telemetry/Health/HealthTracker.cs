@@ -39,6 +39,9 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// <summary>A clock offset counts only if two HEALTH messages in a row agree on it this closely.</summary>
     private const double MaxJitterSeconds = 0.25;
 
+    /// <summary>The offset from which a peer is in <see cref="HealthMessage.SeesAhead"/>.</summary>
+    private const double AheadSeconds = 1;
+
     private const int KeptFlushes = 9;
 
     /// <summary>
@@ -142,6 +145,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             {
                 At = Instant.Max(default, clock.WallNow),
                 Hears = PeersWhere(peer => Recent(peer, now) is not null),
+                SeesAhead = PeersWhere(peer => Recent(peer, now)?.ClockAhead > AheadSeconds),
                 Condition = own.Condition,
                 IsStalled = IsStalled(now),
                 FlushMicroseconds = ReportedFlush,
@@ -173,7 +177,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
                 && Math.Abs(ahead - before.ClockAhead) <= MaxJitterSeconds;
             _peers[peer.Index] = new(health, now, isInSync ? now : before?.InSyncAt, ahead)
             {
-                SteadyClockAhead = isSteady ? ahead : before?.SteadyClockAhead,
+                SteadyClockAhead =
+                    !isSteady ? before?.SteadyClockAhead
+                    : IsDelayed(health, ahead) ? 0
+                    : ahead,
                 ExecutedAt = before?.Health.LastExecuted == health.LastExecuted ? before.ExecutedAt : now,
                 OwnFlush = ReportedFlush,
             };
@@ -272,6 +279,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     private Heard? Recent(ReplicaId peer, Instant now) =>
         _peers[peer.Index] is { } heard && now.Since(heard.At) <= Timeout ? heard : null;
 
+    /// <summary>True if a peer's clock seems to be behind, but the peer does not see this clock ahead.</summary>
+    private bool IsDelayed(HealthMessage health, double ahead) =>
+        ahead < -AheadSeconds && !health.SeesAhead.Contains(self);
+
     private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > TimeLimits.Stall;
 
     private bool StaysBehind(ReplicaId peer, Instant now) =>
@@ -322,8 +333,12 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             {
                 Health.Condition: ReplicaCondition.Behind or ReplicaCondition.Diverged or ReplicaCondition.Split
             } heard => heard.Health.Condition.ToString(),
-            { } heard when Math.Abs(heard.ClockAhead) > options.MaxTimestampSkew.TotalSeconds =>
-                PeerHealthDocument.ClockSkew,
+            { } heard when Math.Abs(heard.ClockAhead) > options.MaxTimestampSkew.TotalSeconds => IsDelayed(
+                heard.Health,
+                heard.ClockAhead
+            )
+                ? PeerHealthDocument.OutOfSync
+                : PeerHealthDocument.ClockSkew,
             _ => IsInSync(peer, now) ? PeerHealthDocument.Available : PeerHealthDocument.OutOfSync,
         };
 

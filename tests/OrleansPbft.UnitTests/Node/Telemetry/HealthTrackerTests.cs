@@ -198,6 +198,45 @@ public sealed class HealthTrackerTests
         Assert.All(Ready, Assert.False);
     }
 
+    /// <summary>All that replica 3 receives is late by the same time, as on a full link.</summary>
+    [Theory]
+    [InlineData(10, PeerHealthDocument.Available)]
+    [InlineData(40, PeerHealthDocument.OutOfSync)]
+    public void A_steady_delay_does_not_suggest_a_wrong_clock(int seconds, string state)
+    {
+        Start(4);
+        Queue<HealthMessage> link = [];
+        _passes = static (_, to) => to != 3;
+        _alters = health =>
+        {
+            if (!link.Contains(health))
+                link.Enqueue(health);
+            return health;
+        };
+
+        for (var second = 0; second < seconds + 5; second++)
+        {
+            Run(seconds: 1);
+            while (link.Peek().At.Plus(TimeSpan.FromSeconds(seconds)) <= link.Last().At)
+                _nodes[3].Tracker.OnHeard(link.Dequeue(), default, default);
+            Assert.All(_nodes, static node => Assert.Equal(0, node.Health.ClockOffsetSeconds));
+        }
+
+        Assert.All(_nodes[3].Health.Peers, peer => Assert.Equal((state, 0), (peer.State, peer.ClockOffsetSeconds)));
+    }
+
+    [Fact]
+    public void A_clock_that_is_behind_is_reported_by_all()
+    {
+        Start(4);
+
+        _nodes[3].Time.Offset = TimeSpan.FromSeconds(-10);
+        Run(seconds: 2);
+
+        Assert.Equal([0, 0, 0, -10], _nodes.Select(static node => node.Health.ClockOffsetSeconds));
+        Assert.Equal(-10, _nodes[0].Health.Peers[2].ClockOffsetSeconds);
+    }
+
     [Fact]
     public void Messages_delayed_by_a_restart_do_not_suggest_a_wrong_clock()
     {
