@@ -91,7 +91,7 @@ internal sealed class StateDownload
 
     public long BytesTaken { get; private set; }
 
-    /// <summary>How many bytes of the change sets or of the ranges are done, and how many there are.</summary>
+    /// <summary>How many bytes of the change sets or of the ranges are present, and how many there are.</summary>
     public (long Done, long Total) Progress { get; private set; }
 
     /// <summary>
@@ -146,6 +146,8 @@ internal sealed class StateDownload
             return ChunkOutcome.Bad;
         }
 
+        if (id.Kind == ChunkKind.Changes)
+            Progress = (Progress.Done + bytes.Length, Progress.Total); // it may wait long for an earlier change set
         (ChunksTaken, BytesTaken) = (ChunksTaken + 1, BytesTaken + bytes.Length);
         return ChunkOutcome.Accepted;
     }
@@ -235,7 +237,6 @@ internal sealed class StateDownload
 
         _chain.RemoveAt(_chain.Count - 1);
         (_chainWanted, _bytesAhead) = (_chainWanted - 1, _bytesAhead - header.Changes.Bytes);
-        Progress = (Progress.Done + header.Changes.Bytes, Progress.Total);
         if (_chain.Count > 0)
             WantChanges();
         else

@@ -57,8 +57,14 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
         state.IsLost
         || (_unsaved.Count > 0 && _unsaved.Any(static done => done.Kind == ProtocolEventKind.StateRepaired));
 
-    /// <inheritdoc cref="StateDownload.Progress"/>
-    public (long Present, long Total)? Progress => _download?.Progress;
+    /// <summary>
+    /// The download's progress, with the longest chunk that has partly arrived. On a slow link, one large chunk may
+    /// take minutes.
+    /// </summary>
+    public (long Present, long Total)? Progress =>
+        _download?.Progress is var (done, total)
+            ? (Math.Min(total, done + _donors.Select(PartialBytesOf).DefaultIfEmpty().Max()), total)
+            : null;
 
     public override Instant NextDue =>
         _download is null || Storage.Damage != _damage
@@ -398,6 +404,11 @@ internal sealed class StateTransfer(ReplicaContext context, ReplicatedState stat
             Raise(new ReplicaEvent.StateRestored(target));
         return !_hasFailed;
     }
+
+    private int PartialBytesOf(Donor donor) =>
+        donor.Partial is { Id.Kind: ChunkKind.Changes or ChunkKind.Range } partial && _download!.Wants(partial.Id)
+            ? partial.Length
+            : 0;
 
     private Instant DueOf(Donor donor) =>
         donor.Part is not null && donor.Due != Instant.Never ? donor.Due

@@ -297,7 +297,8 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Gauge(
             "pbft.state.transfer.remaining",
             "By",
-            "How much of the state is still to be fetched or verified, or 0.",
+            "How much of the state is still to be fetched or verified, or 0. "
+                + "It rises when the transfer moves on to a newer checkpoint, or from recent changes to the whole state.",
             static health => health.Storage?.TransferBytes - health.Storage?.TransferredBytes ?? 0
         );
         Gauge("pbft.journal.disk.available", "By", "Free space on the journal's disk.", static health =>

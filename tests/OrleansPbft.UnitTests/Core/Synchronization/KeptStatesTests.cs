@@ -153,6 +153,32 @@ public sealed class KeptStatesTests
         Assert.Contains(replicas.Log, static entry => entry is { Of: 3, Effect.Kind: EffectKind.Accuse });
     }
 
+    /// <summary>A chunk has many times the 8 KiB that fit into one answer.</summary>
+    [Fact]
+    public void The_progress_of_a_transfer_moves_while_a_large_chunk_arrives()
+    {
+        var cluster = new StoreCluster(cacheBytes: 1 << 20, logWindow: 16, rangeBytes: 1 << 20);
+        var replicas = cluster.Replicas;
+        replicas.Cut.Add(3);
+        cluster.Fill(2000, valueBytes: 100);
+        replicas.Cut.Clear();
+        HashSet<long> remaining = [];
+        replicas.Loses = (_, _, _) =>
+        {
+            if (replicas[3].Replica.TransferProgress is (> 0 and var done, var total))
+                remaining.Add(total - done);
+            return false;
+        };
+
+        for (var writes = 0; replicas[3].Replica.LastExecuted != replicas[0].Replica.LastExecuted; writes++)
+        {
+            Assert.True(writes < 1000, replicas.ToString());
+            cluster.Overwrite(times: 1, keys: 1);
+        }
+
+        Assert.True(remaining.Count > 20, string.Join(' ', remaining));
+    }
+
     private static bool IsWhole(StateSnapshot state) => Record.Exception(state.Verify) is null;
 
     private void RequireKept(StateSnapshot state, Action release)
