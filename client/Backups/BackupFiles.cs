@@ -87,7 +87,7 @@ internal static class BackupFiles
         CancellationToken cancelled
     )
     {
-        using var handler = TlsPolicy.CreateApiHandler(useProxy: !silo.IsLoopback);
+        using var handler = SiloHttp.CreateHandler();
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         using var request = SiloHttp.CreateRequest(
             HttpMethod.Post,
@@ -117,7 +117,9 @@ internal static class BackupFiles
                 failure
                     is HttpRequestException
                     {
-                        HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+                        HttpRequestError: HttpRequestError.ConnectionError
+                            or HttpRequestError.NameResolutionError
+                            or HttpRequestError.ProxyTunnelError
                     }
                     ? $"No silo answers at {silo}. Is it running? {failure.Message}"
                     : $"The silo at {silo} gave no whole backup. Its log says why, such as damage that its replica is repairing now. Try again. {failure.Message}",

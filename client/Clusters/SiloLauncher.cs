@@ -2,7 +2,6 @@ using System.Diagnostics;
 using System.Net;
 using System.Text.RegularExpressions;
 using OrleansPbft.Client;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
@@ -55,7 +54,9 @@ internal sealed partial class SiloLauncher(ConsoleIo io)
     /// <returns>The silos that were not seen to be ready in time.</returns>
     public async Task<List<SiloStatus>> WaitUntilReadyAsync(List<SiloStatus> silos, CancellationToken cancelled)
     {
-        using var http = new HttpClient(TlsPolicy.CreateApiHandler(useProxy: false)) { Timeout = ReadyTimeout };
+        using var handler = SiloHttp.CreateHandler();
+        handler.UseProxy = false; // the silos are on this machine
+        using var http = new HttpClient(handler) { Timeout = ReadyTimeout };
         var began = io.Time.GetTimestamp();
         while (silos is [var first, ..] && io.Time.GetElapsedTime(began) < ReadyTimeout)
         {

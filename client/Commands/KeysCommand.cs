@@ -68,6 +68,11 @@ internal static class KeysCommand
         );
         var name = command.AddRequired<string>("--name", "name", "The name of your organisation in the cluster.");
         var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
+        var listenPort = command.AddOption<int?>(
+            "--listen-port",
+            "port",
+            "Where your silo listens, if a router or a load balancer forwards the address to another port."
+        );
         var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
         var (output, cluster) = AddNewFolder(command);
         return context.WithAction(command, parse =>
@@ -75,9 +80,19 @@ internal static class KeysCommand
             var (member, port) = (RequireName(parse.GetRequiredValue(name)), parse.GetValue(httpPort));
             if (port is < 1 or > 65_535)
                 throw new UsageException($"--http-port must be 1 to 65535, but is {port}.");
+            var listen = parse.GetValue(listenPort);
+            if (listen is < 1 or > 65_535)
+                throw new UsageException($"--listen-port must be 1 to 65535, but is {listen}.");
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             var folder = parse.GetValue(output) ?? new(member);
-            return FederationGenerator.MakeMember(folder, member, AddressOf(parse.GetValue(address)!), port, file);
+            return FederationGenerator.MakeMember(
+                folder,
+                member,
+                AddressOf(parse.GetValue(address)!),
+                listen,
+                port,
+                file
+            );
         });
     }
 

@@ -75,6 +75,7 @@ internal static class FederationGenerator
         DirectoryInfo folder,
         string name,
         ReplicaAddress address,
+        int? listenPort,
         int httpPort,
         ClusterFile? cluster
     )
@@ -82,7 +83,7 @@ internal static class FederationGenerator
         KeyFolder.RequireEmpty(folder);
         if (cluster?.Current.Find(name) is not null)
             throw new UsageException($"The cluster has a member {name} already. Choose another name.");
-        using var keys = new NewMemberKeys(name, address);
+        using var keys = new NewMemberKeys(name, address) { ListenPort = listenPort };
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());

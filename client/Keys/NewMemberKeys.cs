@@ -1,5 +1,4 @@
 using System.Net;
-using System.Net.Sockets;
 using System.Text.Json;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -25,6 +24,9 @@ internal sealed class NewMemberKeys : IDisposable
     /// <summary>The member's public file, with its name, address and public keys.</summary>
     public MemberFile File { get; }
 
+    /// <summary>The port at which the silo listens, if that is not the port of its address.</summary>
+    public int? ListenPort { get; init; }
+
     /// <summary>Makes the member's folder.</summary>
     public void Save(string folder, int httpPort)
     {
@@ -34,10 +36,11 @@ internal sealed class NewMemberKeys : IDisposable
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), _client);
         MemberDirectory.Create(new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)), _voting);
         KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
+        var listen = new ReplicaAddress(ListenOn(_address.Host), ListenPort ?? _address.Port);
         var settings = new
         {
             Urls = $"http://127.0.0.1:{httpPort}",
-            Pbft = new { JournalDirectory = ConfigFolder.Journals, Links = new { Listen = $"{ListenOn(_address)}" } },
+            Pbft = new { JournalDirectory = ConfigFolder.Journals, Links = new { Listen = $"{listen}" } },
         };
         var text = JsonSerializer.Serialize(settings, SettingsFormat) + "\n";
         KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Settings), text);
@@ -53,18 +56,13 @@ internal sealed class NewMemberKeys : IDisposable
 
     /// <summary>
     /// Chooses where a replica listens. If its address is on loopback, it listens there. Otherwise it listens on all
-    /// addresses, because a router may translate its address.
+    /// addresses of both families, because a router may translate its address.
     /// </summary>
-    private static ReplicaAddress ListenOn(ReplicaAddress address)
-    {
-        if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
-            return address with { Host = "127.0.0.1" };
-        if (!IPAddress.TryParse(address.Host, out var ip))
-            return address with { Host = "0.0.0.0" };
-        if (IPAddress.IsLoopback(ip))
-            return address;
-        return address with { Host = ip.AddressFamily == AddressFamily.InterNetworkV6 ? "::" : "0.0.0.0" };
-    }
+    private static string ListenOn(string host) =>
+        string.Equals(host, "localhost", StringComparison.OrdinalIgnoreCase)
+        || (IPAddress.TryParse(host, out var ip) && IPAddress.IsLoopback(ip))
+            ? host
+            : "::";
 }
 
 /// <summary>Writes folders that have private keys. Nothing is ever overwritten.</summary>

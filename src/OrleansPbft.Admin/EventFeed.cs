@@ -3,7 +3,6 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Admin;
 
@@ -27,7 +26,7 @@ internal static class EventFeed
     )
     {
         var path = string.Create(CultureInfo.InvariantCulture, $"{EventListDocument.Path}?after={after}");
-        using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
+        using var handler = SiloHttp.CreateHandler(ConnectTimeout);
         handler.ConnectTimeout = ConnectTimeout;
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         using var response = await OpenAsync(http, endpoint, path, cancellationToken);

@@ -106,7 +106,7 @@ internal static class FederationStatus
         }
         catch (Exception e) when (e is not OperationCanceledException) // a faulty replica can cause any exception
         {
-            return (null, tls.Problem ?? $"{name} cannot be reached: {e.GetBaseException().Message.TrimEnd('.')}.");
+            return (null, tls.Describe(e));
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {

@@ -78,7 +78,9 @@ public sealed class TlsHandshakeTests
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         var port = ((IPEndPoint)listener.LocalEndpoint).Port;
-        await using var client = new SslStream(await PolledStream.ConnectAsync(new("127.0.0.1", port), Cancelled));
+        await using var client = new SslStream(
+            await Dialer.ConnectAsync(new("127.0.0.1", port), SafetyNet.Limit, Cancelled)
+        );
         var serving = ServeAsync(await listener.AcceptSocketAsync(Cancelled));
         await client.AuthenticateAsClientAsync(options, Cancelled).InTime();
         await serving.InTime();

@@ -78,7 +78,7 @@ public sealed class TlsPolicyTests
     [Fact]
     public void Clients_of_the_http_api_stay_offline_and_leave_the_validation_to_the_system()
     {
-        using var handler = TlsPolicy.CreateApiHandler(useProxy: false);
+        using var handler = SiloHttp.CreateHandler();
         var options = handler.SslOptions;
 
         AssertOffline(
@@ -100,6 +100,7 @@ public sealed class TlsPolicyTests
         nameof(TlsPolicy)
     )]
     [InlineData(@"CertificateRequest::|X509CertificateLoader::", nameof(TlsCertificate))]
+    [InlineData(@"TlsPolicy::Create\w+Handler", $"{nameof(PinnedTls)} {nameof(SiloHttp)}")] // both use the Dialer
     [InlineData(@"\.ECDsa::Verify", nameof(EcdsaSignature))]
     [InlineData(@"\.TlsOptions::|::UseTls\(", nameof(SiloTls))]
     [InlineData(

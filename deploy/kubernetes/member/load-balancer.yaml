@@ -7,6 +7,7 @@ metadata:
     app.kubernetes.io/name: pbft
 spec:
   type: LoadBalancer
+  ipFamilyPolicy: PreferDualStack
   selector:
     app.kubernetes.io/name: pbft
   # A silo is ready only after it has reached a quorum, so peers must find it before that.
@@ -14,4 +15,5 @@ spec:
   # Keeps the callers' addresses, by which the silo shares out its connections.
   externalTrafficPolicy: Local
   ports:
+    # `port` is that of the member's address. The pod listens at 7000 in any case.
     - { name: links, port: 7000, targetPort: links }

@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -30,8 +29,7 @@ internal static class EpochSources
 
     /// <summary>Returns a source that asks the HTTP API of a silo.</summary>
     public static EpochSource OfSilo(Uri endpoint) =>
-        (from, cancelled) =>
-            FetchAsync(TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback), endpoint, from, cancelled);
+        (from, cancelled) => FetchAsync(SiloHttp.CreateHandler(), endpoint, from, cancelled);
 
     /// <summary>
     /// Extends a cluster file with the valid certificates that any source supplies. The sources are asked in parallel,

@@ -17,6 +17,7 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
 {
     private readonly SslStreamCertificateContext? _own = own is null ? null : TlsPolicy.CreateContext(own);
     private volatile string? _problem;
+    private volatile bool _hasSeenCertificate;
 
     /// <summary>
     /// Why the server's certificate was rejected in the last handshake. Null if no certificate was rejected.
@@ -25,16 +26,34 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
 
     /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>
     public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout) =>
-        TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout);
+        Dialer.Configure(TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout), connectTimeout);
 
     /// <summary>Makes the options of one handshake.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>
     public SslClientAuthenticationOptions CreateOptions(string? host)
     {
-        _problem = null;
+        (_problem, _hasSeenCertificate) = (null, false);
         return TlsPolicy.CreateClientOptions(host, _own, Accepts);
     }
 
-    private bool Accepts(X509Certificate2? certificate) =>
-        (_problem = pin is { } key ? TlsCertificate.FindProblem(certificate, key, holder) : null) is null;
+    /// <summary>Says in whole sentences why the last attempt to connect has failed.</summary>
+    public string Describe(Exception failure)
+    {
+        var text = $"{holder} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.";
+        var isUnanswered =
+            !_hasSeenCertificate
+            && failure
+                is IOException
+                    or HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError };
+        const string Advice =
+            " Its address accepts connections, but no silo answers the TLS handshake. A load balancer needs a running silo behind it, "
+            + "and must not send the PROXY protocol: see 'pbft docs hosting networks'.";
+        return _problem ?? (isUnanswered ? text + Advice : text);
+    }
+
+    private bool Accepts(X509Certificate2? certificate)
+    {
+        _hasSeenCertificate = true;
+        return (_problem = pin is { } key ? TlsCertificate.FindProblem(certificate, key, holder) : null) is null;
+    }
 }

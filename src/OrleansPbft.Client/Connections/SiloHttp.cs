@@ -20,6 +20,11 @@ internal static class SiloHttp
     /// </summary>
     public static string? Token { get; set; }
 
+    /// <summary>Makes a handler for the HTTP API. The caller disposes it.</summary>
+    /// <param name="timeout">The caller's time-out for connecting, if that is not 10 s.</param>
+    public static SocketsHttpHandler CreateHandler(TimeSpan? timeout = null) =>
+        Dialer.Configure(TlsPolicy.CreateApiHandler(), timeout ?? GetTimeout);
+
     /// <summary>Makes a request that only the silo's operator may send.</summary>
     public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>
         new(method, new Uri(endpoint, path))
@@ -95,7 +100,7 @@ internal static class SiloHttp
     )
     {
         var timeout = request.Method == HttpMethod.Get ? GetTimeout : TimeLimits.CallThroughSilo;
-        using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
+        using var handler = CreateHandler();
         using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = maxBytes };
         try
         {
@@ -161,8 +166,10 @@ internal static class SiloHttp
     {
         var address = endpoint.GetLeftPart(UriPartial.Authority);
         return cause is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
-            ? $"The TLS handshake with {address} failed: {cause.GetBaseException().Message.TrimEnd('.')}. "
-                + "The server needs a certificate for that name from an authority that this system trusts, and must send the whole chain."
+                ? $"The TLS handshake with {address} failed: {cause.GetBaseException().Message.TrimEnd('.')}. "
+                    + "The server needs a certificate for that name from an authority that this system trusts, and must send the whole chain."
+            : cause is not null && !endpoint.IsLoopback
+                ? $"{address} cannot be reached: {cause.GetBaseException().Message.TrimEnd('.')}."
             : $"No cluster answers at {address}. Start one: {LaunchCommands.Silo}";
     }
 }

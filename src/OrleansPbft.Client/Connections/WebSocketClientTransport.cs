@@ -259,8 +259,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         {
             Stream? tcp = null;
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
-                ?? TlsPolicy.CreateApiHandler(useProxy: !Address.IsLoopback);
-            handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+                ?? SiloHttp.CreateHandler(_options.ConnectTimeout);
+            var dial = handler.ConnectCallback!;
+            handler.ConnectCallback = async (to, token) => tcp = await dial(to, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
             return (true, tcp as PolledStream);
@@ -316,7 +317,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 $"{Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.ServiceUnavailable => $"{Name} is inactive or stopping, or has too many connections.",
             HttpStatusCode.BadRequest => DescribeOtherProtocol(),
-            0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
+            0 => _tls.Describe(failure.InnerException ?? failure),
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
         };
 

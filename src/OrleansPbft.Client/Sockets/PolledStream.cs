@@ -81,46 +81,20 @@ internal sealed class PolledStream : Stream
     /// <param name="fraction">The fraction of the polling thread's time that the budget allows on average.</param>
     public static TokenBucket CreateShare(double fraction) => new(10_000, fraction * 1e6, Stopwatch.Frequency);
 
-    /// <summary>Tries the IP addresses of a host in turn, until a connection succeeds.</summary>
-    /// <returns>A <see cref="PolledStream"/>, or a <see cref="NetworkStream"/> on a system without epoll.</returns>
-    /// <exception cref="SocketException">No address accepts the connection, or the host name is unknown.</exception>
-    public static async ValueTask<Stream> ConnectAsync(DnsEndPoint host, CancellationToken cancellationToken)
+    /// <exception cref="SocketException">The address does not accept the connection.</exception>
+    public static async Task<Stream> ConnectAsync(IPEndPoint address, CancellationToken cancellationToken)
     {
-        var error = SocketError.HostNotFound;
-        foreach (var address in await Dns.GetHostAddressesAsync(host.Host, cancellationToken))
+        var stream = new PolledStream(new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
+        try
         {
-            if (address.AddressFamily == AddressFamily.InterNetworkV6 && !Socket.OSSupportsIPv6)
-                continue;
-            if (!SocketPoller.IsSupported)
-            {
-                try
-                {
-                    return await PortableSocket.ConnectAsync(new(address, host.Port), cancellationToken);
-                }
-                catch (SocketException failure)
-                {
-                    error = failure.SocketErrorCode;
-                    continue;
-                }
-            }
-
-            var stream = new PolledStream(new(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp));
-            try
-            {
-                error = await stream.TryConnectAsync(new(address, host.Port), cancellationToken);
-            }
-            catch
-            {
-                await stream.DisposeAsync();
-                throw;
-            }
-
-            if (error == SocketError.Success)
-                return stream;
-            await stream.DisposeAsync();
+            var error = await stream.TryConnectAsync(address, cancellationToken);
+            return error == SocketError.Success ? stream : throw new SocketException((int)error);
         }
-
-        throw new SocketException((int)error);
+        catch
+        {
+            await stream.DisposeAsync();
+            throw;
+        }
     }
 
     /// <summary>

@@ -106,7 +106,6 @@ internal static class TlsPolicy
     ) =>
         new()
         {
-            UseProxy = false,
             UseCookies = false,
             AllowAutoRedirect = false,
             ConnectTimeout = connectTimeout,
@@ -118,11 +117,9 @@ internal static class TlsPolicy
     /// An https address is that of a reverse proxy. Its certificate needs the right name and an authority that the
     /// system trusts, and the reverse proxy must send the intermediate certificates itself.
     /// </remarks>
-    /// <param name="useProxy">Whether to connect through the system's HTTP proxy, if it has one.</param>
-    public static SocketsHttpHandler CreateApiHandler(bool useProxy) =>
+    public static SocketsHttpHandler CreateApiHandler() =>
         new()
         {
-            UseProxy = useProxy,
             SslOptions = new()
             {
                 CertificateChainPolicy = CreateOfflinePolicy(X509ChainTrustMode.System),

@@ -101,12 +101,12 @@ internal static class FederationSetup
 
     private static void Listen(KestrelServerOptions kestrel, ReplicaAddress address, Action<ListenOptions> configure)
     {
-        if (IPAddress.TryParse(address.Host, out var ip))
+        if (IPAddress.TryParse(address.Host, out var ip) && !ip.Equals(IPAddress.IPv6Any))
             kestrel.Listen(ip, address.Port, configure);
         else if (string.Equals(address.Host, "localhost", StringComparison.OrdinalIgnoreCase))
             kestrel.ListenLocalhost(address.Port, configure);
         else
-            kestrel.ListenAnyIP(address.Port, configure);
+            kestrel.ListenAnyIP(address.Port, configure); // both families, or only IPv4 on a machine without IPv6
     }
 }
 

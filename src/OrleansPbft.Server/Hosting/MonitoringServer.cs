@@ -33,7 +33,8 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
         if (urls.Split(';').All(string.IsNullOrWhiteSpace))
             return; // without an address, Kestrel would listen at its default address
         var resource = TelemetryResource.OfSilo($"{epochs.Cluster.Id}", kind.Folder?.Member);
-        var builder = servers.CreateBuilder(urls);
+        // Kestrel falls back to IPv4 on a machine without IPv6, but only for "*".
+        var builder = servers.CreateBuilder(urls.Replace("[::]", "*", StringComparison.Ordinal));
         builder.LimitConnections(new() { MaxConnections = MaxConnections }, onAllEndpoints: true);
         builder
             .Services.AddHealthChecks()

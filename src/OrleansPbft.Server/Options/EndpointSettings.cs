@@ -86,7 +86,7 @@ internal sealed class EndpointSettings
         if (ReplicaAddress.TryParse(links.Listen, out var listen))
             Listen = listen;
         else if (links.Listen.Length > 0)
-            Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as 0.0.0.0:7000.");
+            Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as [::]:7000.");
 
         // PbftOptionsValidator reports the problems of this section.
         StrictConfiguration.Bind(pbft.GetSection(nameof(FaultInjection)), FaultInjection, problems: []);

@@ -1,3 +1,5 @@
+using System.Security.Authentication;
+using System.Security.Cryptography;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 
@@ -46,7 +48,16 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
             _unsaid = 0;
         }
 
-        log.NothingAsked(connection.RemoteEndPoint, unsaid);
+        var cause = connection.Features.Get<TlsConnection>() switch
+        {
+            { IsAuthenticated: true } =>
+                "Its TLS handshake was complete. The caller may have given up waiting, or may expect another key: its own error says which.",
+            { HandshakeFailure: AuthenticationException or CryptographicException } failed =>
+                $"Its TLS handshake failed: {failed.HandshakeFailure.GetBaseException().Message.TrimEnd('.')}. "
+                    + "A load balancer must forward TCP unchanged, without the PROXY protocol: see 'pbft docs hosting networks'.",
+            _ => "It was closed, or timed out, before the end of the TLS handshake. A load balancer's checks do that.",
+        };
+        log.NothingAsked(connection.RemoteEndPoint, cause, unsaid);
     }
 
     /// <summary>Marks each connection that has made a request.</summary>

@@ -136,6 +136,10 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
 
     public X509Certificate2? ClientCertificate { get; set; }
 
+    public bool IsAuthenticated { get; private set; }
+
+    public Exception? HandshakeFailure { get; private set; }
+
     /// <summary>
     /// Middleware that performs the TLS handshake, and ends the connection if the handshake fails or times out.
     /// </summary>
@@ -223,7 +227,7 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
         {
             await _tls.AuthenticateAsServerAsync(options, late.Token);
             ClientCertificate = _tls.RemoteCertificate as X509Certificate2;
-            return true;
+            return IsAuthenticated = true;
         }
         catch (Exception failure)
             when (failure
@@ -234,7 +238,8 @@ internal sealed class TlsConnection : ConnectionContext, ITlsConnectionFeature, 
                         or ObjectDisposedException
             )
         {
-            return false; // HandshakeLog reports it
+            HandshakeFailure = failure; // HandshakeLog reports it
+            return false;
         }
     }
 

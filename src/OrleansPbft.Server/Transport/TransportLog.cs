@@ -60,10 +60,9 @@ internal static partial class TransportLog
     [LoggerMessage(
         3207,
         LogLevel.Information,
-        "A TLS connection from {Address} ended before its first request: the other side does not accept this silo's certificate, or shares no TLS version and cipher suite with it. "
-            + "{Unsaid} similar connections were not logged"
+        "A connection from {Address} ended before its first request. {Cause} {Unsaid} similar connections were not logged"
     )]
-    public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, long unsaid);
+    public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, string cause, long unsaid);
 
     [LoggerMessage(3208, LogLevel.Error, "{Problem}")]
     public static partial void PeerRunsTwice(this ILogger log, string problem);

@@ -138,7 +138,7 @@ public sealed class KeysCommandTests : IDisposable
             ["a.example:1", "b.example:2", "[2001:db8::3]:3", "192.0.2.4:4"],
             file.Members.Select(static member => member.Address.ToString())
         );
-        foreach (var (id, listens) in new[] { (0, "0.0.0.0:1"), (2, "[::]:3"), (3, "0.0.0.0:4") })
+        foreach (var (id, listens) in new[] { (0, "[::]:1"), (2, "[::]:3"), (3, "[::]:4") })
         {
             Assert.Contains(
                 $"\"{listens}\"",
@@ -146,6 +146,34 @@ public sealed class KeysCommandTests : IDisposable
                 StringComparison.Ordinal
             );
         }
+    }
+
+    [Theory]
+    [InlineData("a.example:443", "[::]:7000")]
+    [InlineData("localhost:443", "localhost:7000")]
+    [InlineData("[::1]:443", "[::1]:7000")]
+    public async Task A_member_can_listen_at_another_port_than_that_of_its_address(string address, string listens)
+    {
+        var run = await ConsoleRun.OfAsync(
+            "keys",
+            "member",
+            "--name",
+            "a",
+            "--address",
+            address,
+            "--listen-port",
+            "7000",
+            "--out",
+            Out
+        );
+
+        Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
+        Assert.Equal(address, $"{MemberFile.Load(Path.Combine(Out, "member.json")).ToMember().Address}");
+        Assert.Contains(
+            $"\"{listens}\"",
+            await ReadAsync(Path.Combine(Out, "appsettings.json")),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -25,7 +25,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();
         _port = ((IPEndPoint)listener.LocalEndpoint).Port;
-        _near = (PolledStream)await PolledStream.ConnectAsync(new("127.0.0.1", _port), Cancelled);
+        _near = (PolledStream)await PolledStream.ConnectAsync(new(IPAddress.Loopback, _port), Cancelled);
         _far = new(await listener.AcceptSocketAsync(Cancelled));
     }
 
@@ -97,7 +97,7 @@ public sealed class PolledStreamTests : IAsyncLifetime
     public async Task A_connection_to_a_port_without_a_listener_is_refused()
     {
         var failure = await Assert.ThrowsAsync<SocketException>(() =>
-            PolledStream.ConnectAsync(new("127.0.0.1", _port), Cancelled).InTime()
+            PolledStream.ConnectAsync(new(IPAddress.Loopback, _port), Cancelled).InTime()
         );
 
         Assert.Equal(SocketError.ConnectionRefused, failure.SocketErrorCode);

@@ -300,8 +300,9 @@ internal sealed class ReplicaLink(
         PinnedTls? pinned = null;
         try
         {
-            await using var tcp = await PolledStream.ConnectAsync(
+            await using var tcp = await Dialer.ConnectAsync(
                 new(route.Address.Host, route.Address.Port),
+                options.ConnectTimeout,
                 late.Token
             );
             await using var tls = new SslStream(tcp);
@@ -323,11 +324,8 @@ internal sealed class ReplicaLink(
             var isRefused = failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
             if (isRefused && _openedAt is not null && _connection is null)
                 route.Inbox.OnGone(route.Peer);
-            var cause = failure.GetBaseException().Message.TrimEnd('.');
-            if (pinned?.Problem is { } problem)
-                OnDialFailed(route, LogLevel.Warning, problem);
-            else
-                OnDialFailed(route, LogLevel.Information, $"{route.PeerName} cannot be reached: {cause}.");
+            var problem = (pinned ?? new(route.PeerKey, route.PeerName)).Describe(failure);
+            OnDialFailed(route, pinned?.Problem is null ? LogLevel.Information : LogLevel.Warning, problem);
         }
     }
 

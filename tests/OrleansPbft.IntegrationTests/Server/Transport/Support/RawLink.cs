@@ -99,7 +99,7 @@ internal sealed class RawLink(SslStream tls) : IDisposable
     private static async Task<SslStream> ConnectAsync(LinkIdentity silo, X509Certificate2? certificate)
     {
         var address = silo.Addresses[silo.Replica.Index];
-        var tls = new SslStream(await PolledStream.ConnectAsync(new(address.Host, address.Port), Cancelled));
+        var tls = new SslStream(await Dialer.ConnectAsync(new(address.Host, address.Port), SafetyNet.Limit, Cancelled));
         var pinned = new PinnedTls(silo.Membership.Identities[silo.Replica.Index], "the silo", certificate);
         await tls.AuthenticateAsClientAsync(pinned.CreateOptions(address.Host), Cancelled);
         return tls;
