@@ -74,10 +74,10 @@ internal static class KeysCommand
         var (output, cluster) = AddNewFolder(command);
         return context.WithAction(command, parse =>
         {
-            var (member, address, port) = readSilo(parse);
+            var (member, address, listen, port) = readSilo(parse);
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             var folder = parse.GetValue(output) ?? new(member);
-            return FederationGenerator.MakeMember(folder, member, address, port, file);
+            return FederationGenerator.MakeMember(folder, member, address, listen, port, file);
         });
     }
 
@@ -88,24 +88,38 @@ internal static class KeysCommand
             "Make the administrator's keys for a silo that has made its own, and the member's public file."
         );
         var silo = command.AddArgument<FileInfo>("file", $"The {ConfigFolder.Silo} that 'keys silo' has made.");
-        var (output, cluster) = AddNewFolder(command);
+        var output = command.AddOption<DirectoryInfo?>(
+            "--out",
+            "folder",
+            "The new folder, by default the member's name."
+        );
         return context.WithAction(command, parse =>
-        {
-            var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
-            return FederationGenerator.MakeAdmin(parse.GetValue(output), parse.GetRequiredValue(silo), file);
-        });
+            FederationGenerator.MakeAdmin(parse.GetValue(output), parse.GetRequiredValue(silo))
+        );
     }
 
     /// <summary>Adds the options that describe a new member's silo, and returns the function that reads them.</summary>
-    internal static Func<ParseResult, (string Name, ReplicaAddress Address, int HttpPort)> AddSilo(Command command)
+    internal static Func<ParseResult, (string Name, ReplicaAddress Address, int? ListenPort, int HttpPort)> AddSilo(
+        Command command
+    )
     {
         var name = command.AddRequired<string>("--name", "name", "The name of your organisation in the cluster.");
         var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
+        var listenPort = command.AddOption<int?>(
+            "--listen-port",
+            "port",
+            "Where your silo listens, if a router or a load balancer forwards the address to another port."
+        );
         var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
         return parse =>
-            parse.GetValue(httpPort) is var port and >= 1 and <= 65_535
-                ? (RequireName(parse.GetRequiredValue(name)), AddressOf(parse.GetRequiredValue(address)), port)
-                : throw new UsageException($"--http-port must be 1 to 65535, but is {parse.GetValue(httpPort)}.");
+        {
+            var (listen, port) = (parse.GetValue(listenPort), parse.GetValue(httpPort));
+            if (port is < 1 or > 65_535)
+                throw new UsageException($"--http-port must be 1 to 65535, but is {port}.");
+            if (listen is < 1 or > 65_535)
+                throw new UsageException($"--listen-port must be 1 to 65535, but is {listen}.");
+            return (RequireName(parse.GetRequiredValue(name)), AddressOf(parse.GetValue(address)!), listen, port);
+        };
     }
 
     private static Command CreateAssemble(CommandContext context)
@@ -310,7 +324,8 @@ internal static class KeysCommand
     private static Uri? AllowingSiloOf(CommandContext context, ParseResult parse) =>
         context.Options.TargetOf(parse) switch
         {
-            { Folder: not null, Options.KeyFile: null } when context.Options.HasEndpoint(parse) => context.Options.EndpointOf(parse),
+            { Folder: not null, Options.KeyFile: null } when context.Options.HasEndpoint(parse) =>
+                context.Options.EndpointOf(parse),
             { Folder: { } folder, Options.KeyFile: null }
                 when ConfigFolder.KeepsKeysOnServer(folder)
                     && !File.Exists(Path.Combine(folder, ConfigFolder.IdentityKey)) => throw new UsageException(
@@ -461,11 +476,7 @@ internal static class KeysCommand
 
     private static (Option<DirectoryInfo?> Output, Option<FileInfo?> Cluster) AddNewFolder(Command command) =>
         (
-            command.AddOption<DirectoryInfo?>(
-                "--out",
-                "folder",
-                "The new folder. By default it has the name of the member or client."
-            ),
+            command.AddOption<DirectoryInfo?>("--out", "folder", "The new folder. By default it is called as --name."),
             command.AddOption<FileInfo?>("--cluster", "file", $"A {ConfigFolder.Cluster} to copy into the folder.")
         );
 

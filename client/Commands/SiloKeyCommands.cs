@@ -19,10 +19,10 @@ internal static class SiloKeyCommands
         var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The silo's new folder.");
         return context.WithAction(command, parse =>
         {
-            var (name, address, port) = readSilo(parse);
+            var (name, address, listen, port) = readSilo(parse);
             var folder = parse.GetRequiredValue(output);
             KeyFolder.RequireEmpty(folder);
-            using var keys = new NewMemberKeys(name, address);
+            using var keys = new NewMemberKeys(name, address) { ListenPort = listen };
             keys.SaveSilo(folder.FullName, port);
             var file = Path.Combine(folder.FullName, ConfigFolder.Silo);
             KeyFolder.WritePublic(file, keys.Silo.ToJson());

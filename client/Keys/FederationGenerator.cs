@@ -75,12 +75,15 @@ internal static class FederationGenerator
         DirectoryInfo folder,
         string name,
         ReplicaAddress address,
+        int? listenPort,
         int httpPort,
         ClusterFile? cluster
     )
     {
-        RequireNew(folder, name, cluster);
-        using var keys = new NewMemberKeys(name, address);
+        KeyFolder.RequireEmpty(folder);
+        if (cluster?.Current.Find(name) is not null)
+            throw new UsageException($"The cluster has a member {name} already. Choose another name.");
+        using var keys = new NewMemberKeys(name, address) { ListenPort = listenPort };
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
@@ -89,29 +92,22 @@ internal static class FederationGenerator
 
     /// <summary>Creates the folder of a member's administrator, who has none of the silo's private keys.</summary>
     /// <param name="output">The new folder; null for one with the member's name.</param>
-    /// <inheritdoc cref="MakeMember"/>
-    public static CommandOutput MakeAdmin(DirectoryInfo? output, FileInfo silo, ClusterFile? cluster)
+    /// <inheritdoc cref="MakeMember" path="/exception"/>
+    public static CommandOutput MakeAdmin(DirectoryInfo? output, FileInfo silo)
     {
         using var admin = KeyPair.Create();
         using var client = KeyPair.Create();
         var file = MemberFile.Load(silo.FullName, admin);
         var folder = output ?? new(Commands.KeysCommand.RequireName(file.Name));
-        RequireNew(folder, file.Name, cluster);
-        WriteClient(folder.FullName, client, cluster);
+        KeyFolder.RequireEmpty(folder);
+        WriteClient(folder.FullName, client, cluster: null);
         KeyFile.Save(Path.Combine(folder.FullName, ConfigFolder.AdminKey), admin);
         KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Member), file.ToJson());
         silo.CopyTo(Path.Combine(folder.FullName, ConfigFolder.Silo));
-        return DescribeNew(folder, file.ToMember(), cluster)
+        return DescribeNew(folder, file.ToMember(), cluster: null)
             .WithLine(
                 "Once the silo runs, it must allow this folder's client key. See 'pbft docs deployment connect-the-administrator'."
             );
-    }
-
-    private static void RequireNew(DirectoryInfo folder, string name, ClusterFile? cluster)
-    {
-        KeyFolder.RequireEmpty(folder);
-        if (cluster?.Current.Find(name) is not null)
-            throw new UsageException($"The cluster has a member {name} already. Choose another name.");
     }
 
     private static CommandOutput DescribeNew(DirectoryInfo folder, Member member, ClusterFile? cluster)
@@ -122,7 +118,7 @@ internal static class FederationGenerator
                 .. KeyDescription.LinesOf(member),
                 $"Publish {path}, and tell the others these fingerprints in another way. All other files in {folder} are private.",
                 cluster is null
-                    ? "Anybody can then put the founders' files together with 'keys assemble'."
+                    ? "Anybody can then put the founders' files together with 'keys assemble', or a member can propose this one."
                     : "A member can then propose this one with 'members add' or 'members replace'.",
             ],
             new

@@ -61,7 +61,11 @@ internal sealed class MemberDialer(
         CancellationToken cancellationToken
     )
     {
-        var tcp = await PolledStream.ConnectAsync(new(address.Host, address.Port), cancellationToken);
+        var tcp = await Dialer.ConnectAsync(
+            new(address.Host, address.Port),
+            Timeout.InfiniteTimeSpan,
+            cancellationToken
+        );
         if (!opened.TrySetResult(tcp))
             await tcp.DisposeAsync();
     }

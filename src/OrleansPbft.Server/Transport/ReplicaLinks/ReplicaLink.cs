@@ -322,7 +322,11 @@ internal sealed class ReplicaLink(
         Stream? owned = null;
         try
         {
-            var tcp = owned = await PolledStream.ConnectAsync(new(route.Address.Host, route.Address.Port), late.Token);
+            var tcp = owned = await Dialer.ConnectAsync(
+                new(route.Address.Host, route.Address.Port),
+                options.ConnectTimeout,
+                late.Token
+            );
             var tls = new SslStream(tcp);
             owned = tls;
             pinned = new(route.PeerKey, route.PeerName, route.Self.Certificate);
@@ -348,11 +352,8 @@ internal sealed class ReplicaLink(
             var isRefused = failure is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
             if (isRefused && _openedAt is not null && _connection is null)
                 route.Inbox.OnGone(route.Peer);
-            var cause = failure.GetBaseException().Message.TrimEnd('.');
-            if (pinned?.Problem is { } problem)
-                OnDialFailed(route, LogLevel.Warning, problem);
-            else
-                OnDialFailed(route, LogLevel.Information, $"{route.PeerName} cannot be reached: {cause}.");
+            var problem = (pinned ?? new(route.PeerKey, route.PeerName)).Describe(failure);
+            OnDialFailed(route, pinned?.Problem is null ? LogLevel.Information : LogLevel.Warning, problem);
         }
         finally
         {
