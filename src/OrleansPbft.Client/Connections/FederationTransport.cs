@@ -21,13 +21,12 @@ internal sealed class FederationTransport(
 {
     private readonly ImmutableArray<WebSocketClientTransport> _replicas =
     [
-        .. cluster.Configuration!.Members.Select(
-            (member, i) =>
-                new WebSocketClientTransport(new(i), member.Address, cluster, keys.Certificate, options, time)
-                {
-                    Follower = follower,
-                }
-        ),
+        .. cluster
+            .Cluster.All.ToIndexes()
+            .Select(i => new WebSocketClientTransport(new(i), cluster, keys.Certificate, options, time)
+            {
+                Follower = follower,
+            }),
     ];
     private readonly int _weakQuorum = cluster.Cluster.WeakQuorum;
     private volatile bool _isClosed;

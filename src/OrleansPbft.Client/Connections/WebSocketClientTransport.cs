@@ -5,7 +5,6 @@ using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -80,7 +79,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     /// </param>
     internal WebSocketClientTransport(
         ReplicaId replica,
-        ReplicaAddress address,
         ClusterInfo cluster,
         X509Certificate2 certificate,
         WebSocketTransportOptions options,
@@ -88,9 +86,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     )
         : this(cluster, options, time)
     {
+        var member = cluster.Configuration!.Members[replica.Index];
+        var address = member.Address;
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
         _reached = ReplicaSet.Empty.With(replica);
-        var member = cluster.Configuration!.Members[replica.Index];
         _member = EpochSources.OfMember(member, certificate, options.Dial);
         _tls = PinnedTls.Of(member, member.IdentityKey, _silos[0].Name, certificate, options.Dial);
     }

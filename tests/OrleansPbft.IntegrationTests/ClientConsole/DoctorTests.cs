@@ -306,7 +306,7 @@ public sealed class DoctorTests
         Assert.Equal(verdict, (string?)result.Json["status"]);
         Assert.Equal(verdict == "degraded" ? ExitCode.Degraded : ExitCode.Failure, result.ExitCode);
         Assert.Contains(text, result.Text, StringComparison.Ordinal);
-        Assert.EndsWith("None is safe to stop.", result.Text, StringComparison.Ordinal);
+        Assert.Empty(result.Json["safeToStop"]!.AsArray());
         Assert.DoesNotContain("backups", result.Text, StringComparison.Ordinal);
     }
 

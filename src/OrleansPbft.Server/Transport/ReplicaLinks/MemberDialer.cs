@@ -38,6 +38,7 @@ internal sealed class MemberDialer(
         {
             await dialing.WaitAsync(HeadStart, time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var peer = member.IdentityKey;
+            // Register with Expect first, and ask over a link even if the peer has recently dialed by itself.
             if (!opened.Task.IsCompleted && !(reverse.Expect(peer, opened) | links.TryAskToDial(peer)))
             {
                 // The peer is not expected to dial, so a failure of this dial ends the attempt.

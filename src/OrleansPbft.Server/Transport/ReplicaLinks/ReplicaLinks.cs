@@ -4,7 +4,6 @@ using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 

@@ -228,6 +228,24 @@ public sealed class FederationClientTests : IAsyncDisposable
         Assert.DoesNotContain(_keys.PublicKey.ClientId, _ports[0].Node.Clients);
     }
 
+    [Fact]
+    public async Task An_idle_connection_names_a_replica_that_has_failed_until_a_retry_reaches_it()
+    {
+        for (var i = 0; i < 3; i++)
+            await StartAsync(i);
+        await using var connection = Connect();
+        await using (var client = connection.CreateClient(_keys))
+            await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+        var (transport, last) = ((FederationTransport)connection.Transport, ReplicaSet.Empty.With(new(3)));
+
+        await Poll.UntilNoneAsync(() => Task.FromResult(transport.Retry(last) is [] ? "It has not failed." : null));
+        Assert.Contains("replica 3 at", Assert.Single(transport.Retry(last)), StringComparison.Ordinal);
+        Assert.Empty(transport.Retry(ReplicaSet.Empty));
+
+        await StartAsync(3);
+        await Poll.UntilNoneAsync(() => Task.FromResult(transport.Retry(last).FirstOrDefault()));
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (var port in _ports)
