@@ -122,8 +122,21 @@ internal static class MembersCommand
                 async self =>
                 {
                     var path = $"{MemberPaths.VotingKey}?replaces={self.VotingKey.Fingerprint}";
-                    var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
-                    return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                    try
+                    {
+                        var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
+                        return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                    }
+                    catch (PbftConnectionException failure)
+                        when (failure.InnerException
+                                is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError } cause
+                        )
+                    {
+                        throw SiloHttp.Failure(
+                            $"Your silo does not answer at {silo}. Name its HTTP API with --endpoint. See 'pbft docs deployment connect-the-administrator'. {cause.Message}",
+                            cause
+                        );
+                    }
                 },
                 cancelled
             );

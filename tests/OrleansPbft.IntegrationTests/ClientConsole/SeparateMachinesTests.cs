@@ -72,6 +72,11 @@ public sealed class SeparateMachinesTests : IAsyncLifetime
         await DoneAsync($"{ThroughSilo} keys remove shop");
         Assert.DoesNotContain("shop", await ListAsync());
 
+        await RefusedAsync("with --endpoint", "--config /a members rotate voting");
+        await RefusedAsync(
+            "Your silo does not answer",
+            "--config /a --endpoint http://127.0.0.1:9 members rotate voting"
+        );
         var voting = (await DoneAsync($"{ThroughSilo} members rotate voting")).GetProperty("votingKey").GetString();
         await EntersAsync(member => member.VotingKey.Fingerprint == voting);
 
