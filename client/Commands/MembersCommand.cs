@@ -101,12 +101,19 @@ internal static class MembersCommand
 
     private static Command CreateRotate(CommandContext context)
     {
-        var command = new Command("rotate", "Replace a key of your member. Run it where that key is.");
+        var command = new Command("rotate", "Replace a key of your member.");
         var kind = command.AddArgument<string>("key", "voting, identity or admin. Only the first needs no approval.");
         kind.AcceptOnlyFromAmong("voting", "identity", "admin");
+        var newKey = command.AddOption<string?>(
+            "--new-key",
+            "line",
+            "For identity: what 'keys identity' has printed on the server."
+        );
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
+            if (parse.Has(newKey) && parse.GetValue(kind) != "identity")
+                throw new UsageException("--new-key is only for the identity key.");
             if (parse.GetValue(kind) != "voting")
                 return await member.ProposeAsync(parse, Rotate, cancelled);
             var silo = member.SiloOf(parse);
@@ -115,8 +122,21 @@ internal static class MembersCommand
                 async self =>
                 {
                     var path = $"{MemberPaths.VotingKey}?replaces={self.VotingKey.Fingerprint}";
-                    var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
-                    return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                    try
+                    {
+                        var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
+                        return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                    }
+                    catch (PbftConnectionException failure)
+                        when (failure.InnerException
+                                is HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError } cause
+                        )
+                    {
+                        throw SiloHttp.Failure(
+                            $"Your silo does not answer at {silo}. Name its HTTP API with --endpoint. See 'pbft docs deployment connect-the-administrator'. {cause.Message}",
+                            cause
+                        );
+                    }
                 },
                 cancelled
             );
@@ -130,6 +150,8 @@ internal static class MembersCommand
         {
             if (parse.GetValue(kind) == "admin")
                 edit.Rotate(Setting.AdminKeyOf(edit.Proposer.Name), member.AdminKeyOf(parse));
+            else if (member.NewKeyOf(parse, newKey, "keys identity") is { } next)
+                edit.Rotate(Setting.IdentityKeyOf(edit.Proposer.Name), next);
             else
                 edit.Rotate(
                     Setting.IdentityKeyOf(edit.Proposer.Name),
@@ -149,25 +171,44 @@ internal static class MembersCommand
             "directory",
             "Where to make the new journal directory. By default where your folder's settings say."
         );
+        var newKey = command.AddOption<string?>(
+            "--new-key",
+            "line",
+            "What 'keys journal' has printed on the server. Then no directory is made here."
+        );
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
-            MemberDirectory.RequireEmpty(storage);
+            if (parse.Has(journal) && parse.Has(newKey))
+                throw new UsageException("--new-key names a directory that the server has made. Leave out --journal.");
+            var given = member.NewKeyOf(parse, newKey, "keys journal");
+            var storage = given is null
+                ? new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse))
+                : null;
+            if (storage is not null)
+                MemberDirectory.RequireEmpty(storage);
+            await context.Io.ConfirmAsync(
+                "Your member's journal can never vote again after this. A silo that does not answer may still have it, so check on its server that it is lost.",
+                cancelled
+            );
             var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
             return CommandOutput.Done(
                 [
                     $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
-                    $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
+                    storage is null
+                        ? "Start the silo, and it fetches the state."
+                        : $"Start the silo with {storage.Name}, and it fetches the state. If it runs elsewhere, move that directory there, and keep no copy.",
                 ],
-                new { votingKey = key, journal = storage.Name }
+                new { votingKey = key, journal = storage?.Name }
             );
 
             async Task<ProvenKey> CreateAsync(Member self)
             {
                 await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
+                if (given is not null)
+                    return new($"{given.Key}", given.Signature);
                 using var created = KeyPair.Create();
-                MemberDirectory.Create(storage, created);
+                MemberDirectory.Create(storage!, created);
                 return ProvenKey.Of(self.Name, created);
             }
         });
@@ -190,8 +231,13 @@ internal static class MembersCommand
             return; // in an Orleans cluster, another member's silo may refuse to show its status
         }
 
-        var state = status.Replicas.FirstOrDefault(replica => replica.Member == member)?.State;
-        if (state is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
+        var own = status.Replicas.FirstOrDefault(replica => replica.Member == member);
+        if (own is { State: FederationStatus.Unreachable } && status.IsHeard(own))
+            throw new UsageException(
+                $"The replica of {member} cannot be reached from here, but its peers hear it, so it has its journal. Nothing was changed. "
+                    + "If its silo has just stopped, try again in 5 s."
+            );
+        if (own?.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
             throw new UsageException(
                 $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
                     + "For a new key only, run 'members rotate voting'."

@@ -19,6 +19,10 @@ internal static class RecoverCommand
     /// </summary>
     private static readonly TimeSpan MaxAhead = TimeSpan.FromMinutes(5);
 
+    private const string ForkWarning =
+        "This machine cannot tell whether the old cluster is down, or only out of its reach. If both clusters run, their data can never be merged. "
+        + "So each old member must confirm that its silo stays stopped, before any founder signs.";
+
     public static Command Create(CommandContext context)
     {
         var command = new Command("recover", "Found a new cluster from a backup or journals. It changes neither.");
@@ -36,7 +40,7 @@ internal static class RecoverCommand
         var members = command.AddRequired<FileInfo[]>(
             "--member",
             "file",
-            $"The {ConfigFolder.Member} of a founder of the new cluster, from a new 'keys member'. Give one for each."
+            $"The {ConfigFolder.Member} of a founder of the new cluster, with new keys. Give one for each."
         );
         var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
         var skipped = command.AddOption<long[]>("--skip", "sequence", "Leave out a batch that halts replicas.");
@@ -59,6 +63,7 @@ internal static class RecoverCommand
                 throw new UsageException("Give the data with --journal or --backup.");
             var (folder, keys) = (parse.GetRequiredValue(output), inheritance.Read(parse));
             KeyFolder.RequireEmpty(folder);
+            await context.Io.ConfirmAsync(ForkWarning, cancelled);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
             var program = parse.GetValue(build) ?? [];
@@ -93,6 +98,7 @@ internal static class RecoverCommand
                 [
                     .. report,
                     .. KeyDescription.LinesOf(file),
+                    ForkWarning,
                     $"Send {folder} to the founders. Each runs this command too, and then 'keys sign', which compares the results. It has all data, so keep it from others.",
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],
@@ -264,7 +270,7 @@ internal static class RecoverCommand
             .ToHashSet();
         if (Array.Find(founders, founder => founder.ToMember().Keys.Any(used.Contains)) is { } stale)
             throw new UsageException(
-                $"{stale.Name} has keys of the old cluster. Each founder runs 'keys member' again, with a new folder."
+                $"{stale.Name} has keys of the old cluster. Each founder makes new keys, in new folders."
             );
         ListedClient[] staying =
         [

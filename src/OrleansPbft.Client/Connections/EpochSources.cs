@@ -1,5 +1,4 @@
 using System.Security.Cryptography.X509Certificates;
-using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
@@ -19,19 +18,18 @@ internal static class EpochSources
     /// The caller's TLS certificate. A member or a client on the access list that identifies itself does not compete
     /// with anonymous callers for the server's capacity.
     /// </param>
-    public static EpochSource OfMember(ReplicaAddress address, X509Certificate2? own) =>
+    public static EpochSource OfMember(Member member, X509Certificate2? own, MemberDial? dial = null) =>
         (from, cancelled) =>
             FetchAsync(
-                new PinnedTls(pin: null, $"{address}", own).CreateHandler(Timeout),
-                new($"https://{address}"),
+                PinnedTls.Of(member, pin: null, $"{member.Address}", own, dial).CreateHandler(Timeout),
+                new($"https://{member.Address}"),
                 from,
                 cancelled
             );
 
     /// <summary>Returns a source that asks the HTTP API of a silo.</summary>
     public static EpochSource OfSilo(Uri endpoint) =>
-        (from, cancelled) =>
-            FetchAsync(TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback), endpoint, from, cancelled);
+        (from, cancelled) => FetchAsync(SiloHttp.CreateHandler(), endpoint, from, cancelled);
 
     /// <summary>
     /// Extends a cluster file with the valid certificates that any source supplies. The sources are asked in parallel,
@@ -78,7 +76,7 @@ internal static class EpochSources
             asked = file;
             file = await FollowAsync(
                 file,
-                file.Current.Members.Select(member => OfMember(member.Address, keys?.Certificate)),
+                file.Current.Members.Select(member => OfMember(member, keys?.Certificate)),
                 cancellationToken
             );
         }

@@ -21,13 +21,12 @@ internal sealed class FederationTransport(
 {
     private readonly ImmutableArray<WebSocketClientTransport> _replicas =
     [
-        .. cluster.Configuration!.Members.Select(
-            (member, i) =>
-                new WebSocketClientTransport(new(i), member.Address, cluster, keys.Certificate, options, time)
-                {
-                    Follower = follower,
-                }
-        ),
+        .. cluster
+            .Cluster.All.ToIndexes()
+            .Select(i => new WebSocketClientTransport(new(i), cluster, keys.Certificate, options, time)
+            {
+                Follower = follower,
+            }),
     ];
     private readonly int _weakQuorum = cluster.Cluster.WeakQuorum;
     private volatile bool _isClosed;
@@ -69,8 +68,8 @@ internal sealed class FederationTransport(
             var problems = _replicas.Select(static replica => replica.Problem).OfType<string>().ToArray();
             return problems.Length == 0
                 ? null
-                : $"{Connected} of {_replicas.Length} replicas can be reached, and {_weakQuorum} are needed. {string.Join(' ', problems)} "
-                    + "The members' operators find the cause with 'pbft doctor', or on one machine with 'pbft cluster list'.";
+                : $"{Connected} of {_replicas.Length} replicas can be reached from here, and {_weakQuorum} are needed. {string.Join(' ', problems)} "
+                    + $"{CallErrors.DownOrCutOff} A cluster on one machine has 'pbft cluster list'.";
         }
     }
 
@@ -91,6 +90,21 @@ internal sealed class FederationTransport(
         }
 
         return any;
+    }
+
+    /// <summary>Connects again to those of the replicas whose last attempt has failed, and returns the failures.</summary>
+    public List<string> Retry(ReplicaSet replicas)
+    {
+        List<string> failures = [];
+        foreach (var (index, replica) in _replicas.Index())
+        {
+            if (!replicas.Contains(new(index)) || replica.Failure is not { } failure)
+                continue;
+            failures.Add(failure);
+            replica.Connect();
+        }
+
+        return failures;
     }
 
     public IDisposable Attach(ClientId client, IEnvelopeReceiver receiver)

@@ -14,11 +14,23 @@ internal static class SiloHttp
 
     private static readonly TimeSpan GetTimeout = TimeSpan.FromSeconds(10);
 
+    private static readonly AsyncLocal<string?> CurrentToken = new();
+
     /// <summary>
     /// The bearer token for requests that only the operator may send, or null. The token must equal the silo's setting
-    /// <c>Pbft:Http:Token</c>.
+    /// <c>Pbft:Http:Token</c>. It lasts until the asynchronous method that has set it ends, so the token of one command
+    /// never reaches the silo of the next.
     /// </summary>
-    public static string? Token { get; set; }
+    public static string? Token
+    {
+        get => CurrentToken.Value;
+        set => CurrentToken.Value = value;
+    }
+
+    /// <summary>Makes a handler for the HTTP API. The caller disposes it.</summary>
+    /// <param name="timeout">The caller's time-out for connecting, if that is not 10 s.</param>
+    public static SocketsHttpHandler CreateHandler(TimeSpan? timeout = null) =>
+        Dialer.Configure(TlsPolicy.CreateApiHandler(), timeout ?? GetTimeout);
 
     /// <summary>Makes a request that only the silo's operator may send.</summary>
     public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>
@@ -95,7 +107,7 @@ internal static class SiloHttp
     )
     {
         var timeout = request.Method == HttpMethod.Get ? GetTimeout : TimeLimits.CallThroughSilo;
-        using var handler = TlsPolicy.CreateApiHandler(useProxy: !endpoint.IsLoopback);
+        using var handler = CreateHandler();
         using var http = new HttpClient(handler) { Timeout = timeout, MaxResponseContentBufferSize = maxBytes };
         try
         {
@@ -161,8 +173,10 @@ internal static class SiloHttp
     {
         var address = endpoint.GetLeftPart(UriPartial.Authority);
         return cause is HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError }
-            ? $"The TLS handshake with {address} failed: {cause.GetBaseException().Message.TrimEnd('.')}. "
-                + "The server needs a certificate for that name from an authority that this system trusts, and must send the whole chain."
+                ? $"The TLS handshake with {address} failed: {cause.GetBaseException().Message.TrimEnd('.')}. "
+                    + "The server needs a certificate for that name from an authority that this system trusts, and must send the whole chain."
+            : cause is not null && !endpoint.IsLoopback
+                ? $"{address} cannot be reached: {cause.GetBaseException().Message.TrimEnd('.')}."
             : $"No cluster answers at {address}. Start one: {LaunchCommands.Silo}";
     }
 }

@@ -5,7 +5,6 @@ using System.Net.WebSockets;
 using System.Security.Cryptography.X509Certificates;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
@@ -80,7 +79,6 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     /// </param>
     internal WebSocketClientTransport(
         ReplicaId replica,
-        ReplicaAddress address,
         ClusterInfo cluster,
         X509Certificate2 certificate,
         WebSocketTransportOptions options,
@@ -88,10 +86,12 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     )
         : this(cluster, options, time)
     {
+        var member = cluster.Configuration!.Members[replica.Index];
+        var address = member.Address;
         _silos = [($"replica {replica.Index} at {address}", AddressOf(Uri.UriSchemeWss, address.ToString(), cluster))];
         _reached = ReplicaSet.Empty.With(replica);
-        _member = EpochSources.OfMember(address, certificate);
-        _tls = new(cluster.Membership.Identities[replica.Index], _silos[0].Name, certificate);
+        _member = EpochSources.OfMember(member, certificate, options.Dial);
+        _tls = PinnedTls.Of(member, member.IdentityKey, _silos[0].Name, certificate, options.Dial);
     }
 
     private WebSocketClientTransport(ClusterInfo cluster, WebSocketTransportOptions options, TimeProvider time)
@@ -114,6 +114,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private Uri Address => _silos[_siloIndex].Address;
 
     public string? Problem => _problem;
+
+    /// <summary>Why the last attempt to connect has failed; null if it has succeeded, or if there was none.</summary>
+    public string? Failure { get; private set; }
 
     /// <summary>True if nothing has arrived since the last tick of the connection's timer.</summary>
     internal bool IsSilent => Volatile.Read(ref _silentTicks) > 0;
@@ -259,8 +262,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         {
             Stream? tcp = null;
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
-                ?? TlsPolicy.CreateApiHandler(useProxy: !Address.IsLoopback);
-            handler.ConnectCallback = async (to, token) => tcp = await PolledStream.ConnectAsync(to.DnsEndPoint, token);
+                ?? SiloHttp.CreateHandler(_options.ConnectTimeout);
+            var dial = handler.ConnectCallback!;
+            handler.ConnectCallback = async (to, token) => tcp = await dial(to, token);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
             await socket.ConnectAsync(Address, invoker, either.Token);
             return (true, tcp as PolledStream);
@@ -316,7 +320,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
                 $"{Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.ServiceUnavailable => $"{Name} is inactive or stopping, or has too many connections.",
             HttpStatusCode.BadRequest => DescribeOtherProtocol(),
-            0 => $"{Name} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.",
+            0 => _tls.Describe(failure.InnerException ?? failure),
             _ => $"{Name} answers {(int)status} to GET {LinkFrame.ClientPath}: it is not a silo of OrleansPbft.",
         };
 
@@ -330,7 +334,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         {
             if (_state == TransportState.Closed)
                 return;
-            _problem = problem;
+            _problem = Failure = problem;
             if (isFinal)
                 _state = TransportState.Closed;
         }
@@ -346,7 +350,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             if (_state == TransportState.Closed)
                 return false;
             _state = TransportState.Connected;
-            _problem = null;
+            _problem = Failure = null;
             _isWanted = false;
             _pump = pump;
         }

@@ -100,7 +100,11 @@ public sealed class FederationClientTests : IAsyncDisposable
 
         Assert.IsType<PbftConnectionException>(failure);
         Assert.Equal("{0,1}", outcome.Replicas.ToString());
-        Assert.Contains("1 of 4 replicas can be reached, and 2 are needed", failure.Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "1 of 4 replicas can be reached from here, and 2 are needed",
+            failure.Message,
+            StringComparison.Ordinal
+        );
         Assert.Contains(
             $"The certificate of replica 2 at {_cluster.Addresses[2]} has the key {other.PublicKey.Fingerprint}",
             failure.Message,
@@ -222,6 +226,24 @@ public sealed class FederationClientTests : IAsyncDisposable
 
         Assert.Equal(0, _ports[0].Counted["requests"]);
         Assert.DoesNotContain(_keys.PublicKey.ClientId, _ports[0].Node.Clients);
+    }
+
+    [Fact]
+    public async Task An_idle_connection_names_a_replica_that_has_failed_until_a_retry_reaches_it()
+    {
+        for (var i = 0; i < 3; i++)
+            await StartAsync(i);
+        await using var connection = Connect();
+        await using (var client = connection.CreateClient(_keys))
+            await client.SubmitAsync("op"u8.ToArray(), Cancelled).InTime();
+        var (transport, last) = ((FederationTransport)connection.Transport, ReplicaSet.Empty.With(new(3)));
+
+        await Poll.UntilNoneAsync(() => Task.FromResult(transport.Retry(last) is [] ? "It has not failed." : null));
+        Assert.Contains("replica 3 at", Assert.Single(transport.Retry(last)), StringComparison.Ordinal);
+        Assert.Empty(transport.Retry(ReplicaSet.Empty));
+
+        await StartAsync(3);
+        await Poll.UntilNoneAsync(() => Task.FromResult(transport.Retry(last).FirstOrDefault()));
     }
 
     public async ValueTask DisposeAsync()
