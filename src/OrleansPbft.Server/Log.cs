@@ -229,4 +229,25 @@ internal static partial class Log
         "A request has not reached the client grain of its connection. The client will send it again"
     )]
     public static partial void RelayFailed(this ILogger log, Exception failure);
+
+    [LoggerMessage(1470, LogLevel.Information, "Request {Id} of {Name} from {From}: {What}")]
+    public static partial void OperatorRequested(this ILogger log, string id, string name, string from, string what);
+
+    [LoggerMessage(1471, LogLevel.Information, "Request {Id} of {Name} has ended with status {Status}{Subject}")]
+    public static partial void OperatorAnswered(this ILogger log, string id, string name, int status, string subject);
+
+    [LoggerMessage(1472, LogLevel.Information, "{Count} more of {Name} from {From}: {What}")]
+    public static partial void OperatorRepeated(this ILogger log, long count, string name, string from, string what);
+
+    [LoggerMessage(1473, LogLevel.Warning, "Refused {Token} from {From} for {Route}.{More}")]
+    public static partial void TokenRefused(this ILogger log, string token, string from, string route, string more);
+
+    [LoggerMessage(1474, LogLevel.Warning, "Refused {Count} more requests with {Token}")]
+    public static partial void TokensRefused(this ILogger log, string token, long count);
+
+    [LoggerMessage(1475, LogLevel.Information, "{Path} has changed. The operators are now: {Names}")]
+    public static partial void TokensChanged(this ILogger log, string path, string[] names);
+
+    [LoggerMessage(1476, LogLevel.Error, "No operator is admitted until you correct {Path}. {Problem}")]
+    public static partial void TokensUnusable(this ILogger log, string path, string problem);
 }

@@ -21,7 +21,10 @@ internal sealed class LogLimiter(long ticksPerSecond)
     public bool TryAdmit(long now, out long suppressed)
     {
         var isAdmitted = _tokens.TryTake(now);
-        suppressed = isAdmitted ? Interlocked.Exchange(ref _suppressed, 0) : Interlocked.Increment(ref _suppressed);
+        suppressed = isAdmitted ? TakeSuppressed() : Interlocked.Increment(ref _suppressed);
         return isAdmitted;
     }
+
+    /// <summary>Returns how many entries were left out, and begins to count anew.</summary>
+    public long TakeSuppressed() => Interlocked.Exchange(ref _suppressed, 0);
 }

@@ -30,7 +30,7 @@ internal static class ConfigFolder
     public const string ClientKey = "client.pem";
 
     /// <summary>
-    /// The optional file with the operator's token for the HTTP API. It is used if no setting gives a token.
+    /// The optional file with the operators' tokens for the HTTP API. It is used if no setting gives a token.
     /// </summary>
     public const string Token = "token";
 

@@ -65,6 +65,7 @@ internal static class GrainHistoryApi
     {
         if (LedgerApi.RefuseWithoutLedger(http) is { } refusal)
             return refusal;
+        OperatorLog.SetSubject(http, $"entry {request.Number} of {grain}/{request.Key}");
         var parts = (request.Values ? HistoryParts.Values : 0) | (request.Events ? HistoryParts.Events : 0);
         var proof = await HistoryProof.GetAsync(
             caller.Client,

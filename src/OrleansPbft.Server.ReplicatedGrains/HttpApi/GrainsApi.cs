@@ -52,6 +52,7 @@ internal static class GrainsApi
         var data = endpoints.MapGroup("/v1/grains").WithTags("Replicated grains").AddEndpointFilter(RequireGrainsAsync);
         data.MapCallerApi();
         data.MapGet("/calls", ListCalls)
+            .WithMetadata(OperatorLog.Polled)
             .WithSummary(
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their callers, nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
             );
@@ -251,6 +252,7 @@ internal static class GrainsApi
         CancellationToken cancelled
     )
     {
+        OperatorLog.SetSubject(http, $"{call.Call} of {call.Grain}/{call.Key}");
         if (call.User is not null)
             throw new BadHttpRequestException($"Name the user in the header {GrainCaller.Header}, not in the body.");
         if (http.Request.Headers[CallId.Name] is [var header])

@@ -34,11 +34,13 @@ internal static class OutboxApi
     private static async Task<Ok<OutboxEndAnswer>> EndAsync(
         OutboxEndRequest request,
         SiloServices silo,
+        HttpContext http,
         CancellationToken cancelled
     )
     {
         if (request.Ids.Length > OutboxDocument.PageSize)
             throw new BadHttpRequestException($"Give at most {OutboxDocument.PageSize} ids, not {request.Ids.Length}.");
+        OperatorLog.SetSubject(http, string.Join(", ", request.Ids));
         var hasEnded = await Task.WhenAll(
             request.Ids.Select(id => silo.Outbox.EndAsync(id, request.Reason, cancelled))
         );

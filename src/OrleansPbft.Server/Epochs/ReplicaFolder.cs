@@ -24,6 +24,7 @@ internal sealed class ReplicaFolder : IMemberFolder
 {
     private const string UrlsKey = "Urls";
     private const string HttpSection = $"{PbftOptions.Section}:{HttpOptions.Section}";
+    private const string TokenKey = $"{HttpSection}:{nameof(HttpOptions.Token)}";
 
     private readonly Dictionary<string, string?> _tokens; // by the keys of their settings
     private volatile Credentials _credentials;
@@ -70,6 +71,9 @@ internal sealed class ReplicaFolder : IMemberFolder
     /// </summary>
     public string? Urls { get; private set; }
 
+    /// <summary>The text of the file with the operators' tokens when the process started; null if there was none.</summary>
+    public string? FirstTokens => _tokens[TokenKey];
+
     /// <summary>Reads a folder. If something is wrong with it, returns null and adds every problem.</summary>
     public static ReplicaFolder? Load(string path, List<string> problems)
     {
@@ -97,7 +101,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);
         Dictionary<string, string?> tokens = new()
         {
-            [$"{HttpSection}:{nameof(HttpOptions.Token)}"] = Try(ConfigFolder.Token, LoadToken),
+            [TokenKey] = Try(ConfigFolder.Token, LoadToken),
             [$"{HttpSection}:{nameof(HttpOptions.ApplicationToken)}"] = Try(ConfigFolder.ApplicationToken, LoadToken),
         };
         if (problems.Count > before)

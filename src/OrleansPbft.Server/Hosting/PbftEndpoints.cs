@@ -63,9 +63,8 @@ public static class PbftEndpoints
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
             .AddSingleton(
-                new HttpAccess
+                new HttpAccess(settings.Http.Token)
                 {
-                    Token = settings.Http.Token,
                     ApplicationToken = settings.Http.ApplicationToken,
                     Hosts = settings.Http.HostNames,
                 }

@@ -66,6 +66,7 @@ internal static class FaultApi
         int id,
         FaultRequest? request,
         SiloServices silo,
+        HttpContext http,
         CancellationToken cancelled
     )
     {
@@ -73,6 +74,7 @@ internal static class FaultApi
             return missing;
         if (request is null)
             throw new BadHttpRequestException("The body must name the fault, as in {\"mode\":\"lie\"}.");
+        OperatorLog.SetSubject(http, request.Mode);
         return Fault.TryParse(request.Mode, out var fault, out var problem)
             ? TypedResults.Ok(await silo.Faults.SetAsync(id, fault, cancelled))
             : ProblemMapper.Answer(

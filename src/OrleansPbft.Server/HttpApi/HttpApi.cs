@@ -74,7 +74,8 @@ internal static class HttpApi
         IGrainsModule.Deployed?.AddHttpApi(services);
         services.AddHealthChecks().AddPbft();
         services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
-        services.AddSingleton<EventStreams>();
+        services.AddSingleton<EventStreams>().AddSingleton<OperatorLog>().AddHostedService<TokenFileWatcher>();
+        services.AddHostedService(static provider => provider.GetRequiredService<OperatorLog>());
     }
 
     public static void MapHttpApi(this WebApplication app, SiloServices silo)

@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Refuses HTTP requests that the caller may not make, and says what would help. <see cref="Caller"/> knows who the
-/// caller is.
+/// caller is. An operator reaches an endpoint that is not public only through <see cref="OperatorLog"/>.
 /// </summary>
 /// <remarks>
 /// The silo reads and writes for its callers with its own client key. So every endpoint is for the operator alone,
@@ -89,10 +89,12 @@ internal static class RequestGuard
         }
 
         var metadata = context.GetEndpoint()?.Metadata;
+        if (metadata?.GetMetadata<IAllowAnonymous>() is not null)
+            return next(context);
+        if (caller.IsOperator)
+            return LogOf(context).ServeAsync(context, next, MayChangeSomething(context.Request));
         var isAllowed =
-            caller.IsOperator
-            || metadata?.GetMetadata<IAllowAnonymous>() is not null
-            || (caller.IsApplication && metadata?.GetMetadata<ForApplication>() is not null)
+            (caller.IsApplication && metadata?.GetMetadata<ForApplication>() is not null)
             // Routing's own endpoints only answer 405 or 415, which tells a developer what is wrong.
             || (caller.IsApplication && context.GetEndpoint() is not (null or RouteEndpoint));
         return isAllowed ? next(context) : RefuseAsync(context, caller);
@@ -113,8 +115,12 @@ internal static class RequestGuard
     private static bool IsSet(HttpRequest request, string name) =>
         bool.TryParse(request.Query[name], out var isSet) && isSet;
 
+    private static OperatorLog LogOf(HttpContext context) => context.RequestServices.GetRequiredService<OperatorLog>();
+
     private static Task RefuseAsync(HttpContext context, Caller caller)
     {
+        if (caller.IsApplication || caller.HasWrongToken)
+            LogOf(context).Refuse(context);
         if (caller.IsApplication)
         {
             return ProblemMapper.WriteAsync(
@@ -125,7 +131,7 @@ internal static class RequestGuard
             );
         }
 
-        if (context.RequestServices.GetRequiredService<HttpAccess>().Token.Length == 0)
+        if (!context.RequestServices.GetRequiredService<HttpAccess>().NeedsToken)
         {
             return ProblemMapper.WriteAsync(
                 context,

@@ -18,7 +18,7 @@ internal static class TracesApi
 
     public static void MapTracesApi(this IEndpointRouteBuilder endpoints)
     {
-        var group = endpoints.MapGroup("").WithTags("What happened");
+        var group = endpoints.MapGroup("").WithTags("What happened").WithMetadata(OperatorLog.Polled);
         group
             .MapGet(TraceListDocument.Path, List)
             .Produces<TraceListDocument>()

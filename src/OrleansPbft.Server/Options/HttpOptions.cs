@@ -23,7 +23,8 @@ internal sealed class HttpOptions
     public int MaxEventStreams { get; set; } = 16;
 
     /// <summary>
-    /// The bearer token of the silo's operator. If it is empty, only programs on the silo's machine are served.
+    /// The bearer tokens of the silo's operators, one on each line, each optionally after a name and a space. If there
+    /// is none, only programs on the silo's machine are served.
     /// </summary>
     public string Token { get; set; } = "";
 
@@ -49,17 +50,26 @@ internal sealed class HttpOptions
         if (KeepAliveTimeout <= TimeSpan.Zero || KeepAliveTimeout > TimeSpan.FromHours(1))
             yield return $"Http:KeepAliveTimeout ({KeepAliveTimeout}) must be above 0, and at most 1 h.";
         // The messages never quote a token.
-        foreach (var (name, token) in new[] { (nameof(Token), Token), (nameof(ApplicationToken), ApplicationToken) })
-        {
-            if (token.Length is (> 0 and < 16) or > 256 || token.Any(static letter => letter is <= ' ' or > '~'))
-                yield return $"Http:{name} must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
-        }
-
+        const string Form =
+            "must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
+        var operators = OperatorToken.Parse(Token);
+        if (Token.Length > 0 && (operators is [] || !operators.All(static token => IsToken(token.Secret))))
+            yield return $"Http:Token {Form}";
+        if (ApplicationToken.Length > 0 && !IsToken(ApplicationToken))
+            yield return $"Http:ApplicationToken {Form}";
+        // A name is shorter than any token. So a name alone admits nobody, and no token is logged as a name.
+        if (!operators.All(static token => token.Name.Length < 16 && token.Name.All(IsVisible)))
+            yield return "A name in Http:Token must be at most 15 visible ASCII characters. Write the name first, and then its token.";
+        if (operators.DistinctBy(static token => token.Secret).Count() < operators.Length)
+            yield return "Http:Token has one token on two lines. Give each operator a token of their own.";
         if (ApplicationToken.Length > 0 && Token.Length == 0)
             yield return "Http:ApplicationToken needs an Http:Token too. Without that, an application on this machine would be the operator.";
-        if (ApplicationToken.Length > 0 && Token == ApplicationToken)
+        if (operators.Any(token => token.Secret == ApplicationToken))
             yield return "Http:ApplicationToken must differ from Http:Token, which is the operator's.";
         foreach (var host in HostNames.Where(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown))
             yield return $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.";
+
+        static bool IsToken(string text) => text.Length is >= 16 and <= 256 && text.All(IsVisible);
+        static bool IsVisible(char letter) => letter is > ' ' and <= '~';
     }
 }

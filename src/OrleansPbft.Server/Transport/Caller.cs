@@ -67,6 +67,9 @@ internal sealed class Caller
     /// <summary>True if the request has a token, but none of the silo's.</summary>
     public bool HasWrongToken { get; private init; }
 
+    /// <summary>The operator's token that the request has; null if it has none of those.</summary>
+    public OperatorToken? Token { get; private init; }
+
     internal ConnectionIdentity Connection { get; }
 
     /// <summary>Identifies the caller of a request. The answer is kept with the request.</summary>
@@ -100,14 +103,15 @@ internal sealed class Caller
         var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
             ? header[TokenScheme.Length..].Trim()
             : null;
+        var named = Array.Find(access.Operators, known => IsToken(token, known.Secret));
         CallerKind? holder =
             IsToken(token, access.ApplicationToken) ? CallerKind.Application
-            : IsToken(token, access.Token) ? CallerKind.Operator
+            : named is not null ? CallerKind.Operator
             : null;
         var isLocal =
             connection.IsLocal
             && isLocalName
-            && access.Token.Length == 0
+            && !access.NeedsToken
             && !Array.Exists(ProxyHeaders, request.Headers.ContainsKey);
         var kind = connection.IsOverTls
             ? connection.Kind
@@ -120,6 +124,7 @@ internal sealed class Caller
                 && !access.Hosts.Contains(host, StringComparer.OrdinalIgnoreCase),
             IsForeignPage = IsOfAnotherSite(request),
             HasWrongToken = token is not null && holder is null,
+            Token = named,
         };
     }
 

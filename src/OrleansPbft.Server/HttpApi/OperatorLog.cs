@@ -1,0 +1,126 @@
+using System.Net;
+using Microsoft.AspNetCore.Http.Extensions;
+using OrleansPbft.Admin;
+using OrleansPbft.Node;
+
+namespace OrleansPbft.Server;
+
+/// <summary>Logs the operators' requests and the refused tokens for <see cref="RequestGuard"/>. Thread-safe.</summary>
+/// <remarks>
+/// A dashboard repeats its reads every 2 s. So a read is logged once in each interval, and its repetitions are counted.
+/// Nothing else that an operator does is ever left out. Bodies are not logged, because they have the data.
+/// </remarks>
+internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<OperatorLog> log)
+    : PeriodicService(TimeSpan.FromMinutes(10), time)
+{
+    /// <summary>Limits the number and the length of counted reads. Other reads are logged each time.</summary>
+    internal const int MaxCounted = 1024;
+
+    private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
+
+    // Two limiters, so that a stranger's flood cannot hide the misuse of the application's token.
+    private readonly (string Token, LogLimiter Limiter)[] _refusals =
+    [
+        ("an unknown token", new(time.TimestampFrequency)),
+        ("the application's token", new(time.TimestampFrequency)),
+    ];
+
+    /// <summary>Marks a route that has no stored data, and that the dashboard polls with ever new arguments.</summary>
+    public static object Polled { get; } = new();
+
+    /// <summary>Names what a request's body addresses, such as a grain and its method. Never pass an argument.</summary>
+    public static void SetSubject(HttpContext context, string subject) => context.Items[typeof(OperatorLog)] = subject;
+
+    /// <summary>Logs a request before it is served, so that neither a crash nor an endless stream hides it.</summary>
+    public async Task ServeAsync(HttpContext context, RequestDelegate next, bool mayChange)
+    {
+        var (request, token) = (context.Request, Caller.Of(context).Token);
+        var isPolled = !mayChange && context.GetEndpoint()?.Metadata.Contains(Polled) == true;
+        var user = request.Headers.TryGetValue(AspNetCore.InputGuard.UserHeader, out var named) ? $" for {named}" : "";
+        var what = Redact(isPolled ? RouteOf(context) : $"{request.Method} {request.GetEncodedPathAndQuery()}{user}");
+        var (who, origin) = (token?.Name ?? "(no token)", OriginOf(context));
+        if (mayChange || !TryCount((who, origin, what)))
+            log.OperatorRequested(context.TraceIdentifier, who, origin, what);
+        await using var withdrawal = (token?.Withdrawal.Token ?? default).Register(context.Abort);
+        try
+        {
+            await next(context);
+        }
+        finally
+        {
+            if (mayChange)
+            {
+                var subject = context.Items[typeof(OperatorLog)] is string text ? $": {Redact(text)}" : "";
+                log.OperatorAnswered(context.TraceIdentifier, who, context.Response.StatusCode, subject);
+            }
+        }
+    }
+
+    public void Refuse(HttpContext context)
+    {
+        var (token, limiter) = _refusals[Caller.Of(context).IsApplication ? 1 : 0];
+        if (limiter.TryAdmit(Time.GetTimestamp(), out var suppressed))
+            log.TokenRefused(token, OriginOf(context), RouteOf(context), LogLimiter.Describe(suppressed));
+    }
+
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken);
+        await OnTickAsync(cancellationToken);
+    }
+
+    protected override ValueTask OnTickAsync(CancellationToken stop)
+    {
+        lock (_repetitions)
+        {
+            foreach (var (read, count) in _repetitions.Where(static read => read.Value > 0))
+                log.OperatorRepeated(count, read.Name, read.Origin, read.Request);
+            _repetitions.Clear();
+        }
+
+        foreach (var (token, limiter) in _refusals)
+        {
+            if (limiter.TakeSuppressed() is > 0 and var count)
+                log.TokensRefused(token, count);
+        }
+
+        return default;
+    }
+
+    // This has no text of the caller's: a stranger can neither write into the log, nor leave a mistyped token there.
+    private static string RouteOf(HttpContext context) =>
+        context.GetEndpoint() is RouteEndpoint route
+            ? $"{context.Request.Method} {route.RoutePattern.RawText}"
+            : "an unknown route";
+
+    // Anybody can send X-Forwarded-For, so it never replaces the connection's address. The nearest proxy writes its
+    // last entry. If the host has ASP.NET Core apply that header, the entry has moved to RemoteIpAddress.
+    private static string OriginOf(HttpContext context)
+    {
+        var (peer, applied) = (Caller.Of(context).Address, context.Connection.RemoteIpAddress);
+        var claim =
+            applied?.MapToIPv6().Equals(peer.MapToIPv6()) == false
+                ? $"{applied}"
+                : $"{context.Request.Headers["X-Forwarded-For"]}".Split(',')[^1].Trim();
+        return IPEndPoint.TryParse(claim, out var client) ? $"{peer} (forwarded for {client.Address})" : $"{peer}";
+    }
+
+    /// <summary>Counts a read that is already in the log, and returns false for any other.</summary>
+    private bool TryCount((string Name, string Origin, string Request) read)
+    {
+        lock (_repetitions)
+        {
+            var isKnown = _repetitions.TryGetValue(read, out var count);
+            if (isKnown || (_repetitions.Count < MaxCounted && read.Request.Length <= MaxCounted))
+                _repetitions[read] = isKnown ? count + 1 : 0;
+            return isKnown;
+        }
+    }
+
+    private string Redact(string text)
+    {
+        foreach (var secret in access.Operators.Select(static token => token.Secret).Append(access.ApplicationToken))
+            text = secret is "" ? text : text.Replace(secret, "***").Replace(Uri.EscapeDataString(secret), "***");
+        return TerminalWriter.EscapeLine(text); // an application's own logger may not escape it
+    }
+}

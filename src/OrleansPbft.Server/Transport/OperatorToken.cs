@@ -1,0 +1,22 @@
+namespace OrleansPbft.Server;
+
+/// <summary>One line of <c>Pbft:Http:Token</c>: a token, after the name that the log gives its holder.</summary>
+/// <remarks>This is no record, because a record's <c>ToString</c> would print the secret.</remarks>
+internal sealed class OperatorToken(string name, string secret)
+{
+    private const StringSplitOptions Trimmed = StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries;
+
+    public string Name => name;
+
+    public string Secret => secret;
+
+    /// <summary>Is cancelled when the token is withdrawn. It has no timer, so it needs no disposal.</summary>
+    public CancellationTokenSource Withdrawal { get; } = new();
+
+    /// <summary>Reads the lines that do not begin with '#'. <c>HttpOptions.Problems</c> validates them.</summary>
+    public static OperatorToken[] Parse(string lines) =>
+        [.. lines.Split('\n', Trimmed).Where(static line => line[0] != '#').Select(ParseLine)];
+
+    private static OperatorToken ParseLine(string line) =>
+        line.Split([' ', '\t'], 2, Trimmed) is [var name, var secret] ? new(name, secret) : new("operator", line);
+}

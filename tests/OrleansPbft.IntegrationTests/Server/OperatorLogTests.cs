@@ -1,0 +1,208 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Routing;
+using Microsoft.AspNetCore.Routing.Patterns;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>What <see cref="RequestGuard"/> logs. <see cref="OperatorAccessTests"/> tests it in a silo.</summary>
+public sealed class OperatorLogTests : IDisposable
+{
+    private const string Ada = "the-token/of-ada";
+    private const string Bob = "the-token-of-bob";
+    private const string Application = "the-applications-token";
+    private const string Wrong = "a-token-of-another-silo";
+
+    private readonly ManualTime _time = new();
+    private readonly FakeLogger<OperatorLog> _log = new();
+    private readonly ServiceProvider _services;
+
+    public OperatorLogTests() =>
+        _services = new ServiceCollection()
+            .AddOptions()
+            .AddProblemDetails()
+            .AddSingleton<TimeProvider>(_time)
+            .AddSingleton<ILogger<OperatorLog>>(_log)
+            .AddSingleton(new HttpAccess($"ada {Ada}\r\n\n{Bob}") { ApplicationToken = Application })
+            .AddSingleton<OperatorLog>()
+            .BuildServiceProvider();
+
+    public void Dispose() => _services.Dispose();
+
+    [Fact]
+    public async Task Each_change_is_logged_before_it_is_made_and_again_with_its_status()
+    {
+        for (var i = 0; i < 100; i++)
+        {
+            await RequestGuard.InvokeAsync(Request(Ada, "POST /v1/backup"), context =>
+            {
+                Assert.Equal(["Request 7 of ada from 192.0.2.1: POST /v1/backup"], TakeLines());
+                OperatorLog.SetSubject(context, "a\nb");
+                context.Response.StatusCode = StatusCodes.Status409Conflict;
+                return Task.CompletedTask;
+            });
+            Assert.Equal([@"Request 7 of ada has ended with status 409: a\nb"], TakeLines());
+        }
+    }
+
+    [Fact]
+    public async Task A_repeated_read_is_logged_once_in_each_interval_and_counted()
+    {
+        for (var i = 0; i < 300; i++)
+        {
+            await SendAsync(Request(Ada, "GET /state?key=a"));
+            await SendAsync(Request(Ada, $"GET /traces/n{i}", OperatorLog.Polled));
+        }
+
+        await SendAsync(Request(Ada, "GET /state?key=b"));
+        await SendAsync(Request(Bob, "GET /state?key=a"));
+        await EndIntervalAsync();
+        await SendAsync(Request(Ada, "GET /state?key=a"));
+
+        Assert.Equal(
+            [
+                "Request 7 of ada from 192.0.2.1: GET /state?key=a",
+                "Request 7 of ada from 192.0.2.1: GET /{route}",
+                "Request 7 of ada from 192.0.2.1: GET /state?key=b",
+                "Request 7 of operator from 192.0.2.1: GET /state?key=a",
+                "299 more of ada from 192.0.2.1: GET /state?key=a",
+                "299 more of ada from 192.0.2.1: GET /{route}",
+                "Request 7 of ada from 192.0.2.1: GET /state?key=a",
+            ],
+            TakeLines()
+        );
+    }
+
+    [Fact]
+    public async Task Reads_that_are_too_many_or_too_long_to_count_are_logged_each_time()
+    {
+        var tooLong = $"GET /{new string('a', OperatorLog.MaxCounted)}";
+        string[] reads =
+        [
+            tooLong,
+            tooLong,
+            .. Enumerable.Range(0, OperatorLog.MaxCounted).Select(static i => $"GET /{i}"),
+            "GET /a",
+            "GET /a",
+        ];
+
+        foreach (var read in reads)
+            await SendAsync(Request(Ada, read));
+
+        Assert.Equal(reads.Length, TakeLines().Length);
+    }
+
+    [Fact]
+    public async Task A_flood_of_wrong_tokens_is_counted_and_suppresses_no_other_entry()
+    {
+        const string Refused = "Refused an unknown token from 192.0.2.1 for GET /{route}.";
+        await FloodAsync();
+        await SendAsync(Request(Application, "GET /a"));
+        await SendAsync(Request(Ada, "GET /a"));
+        _time.Advance(TimeSpan.FromSeconds(10));
+        await FloodAsync();
+        await EndIntervalAsync();
+        await EndIntervalAsync();
+
+        Assert.Equal(
+            [
+                Refused,
+                Refused,
+                Refused,
+                "Refused the application's token from 192.0.2.1 for GET /{route}.",
+                "Request 7 of ada from 192.0.2.1: GET /a",
+                $"{Refused} Similar entries left out: 997.",
+                "Refused 999 more requests with an unknown token",
+            ],
+            TakeLines()
+        );
+
+        async Task FloodAsync()
+        {
+            for (var i = 0; i < 1000; i++)
+                await SendAsync(Request(Wrong, $"GET /{Wrong}?{i}"));
+        }
+    }
+
+    [Fact]
+    public async Task An_entry_names_the_user_but_no_token_and_no_control_character()
+    {
+        var request = Request(Ada, $"GET /{Bob}?a={Uri.EscapeDataString(Ada)}&b={Application}&c=\e");
+        request.Request.Headers["Pbft-User"] = """{"name":"eve@bank"}""";
+
+        await SendAsync(request);
+
+        var line = Assert.Single(TakeLines());
+        Assert.Contains("GET /***?a=***&b=***&c=", line, StringComparison.Ordinal);
+        Assert.EndsWith(""" for {"name":"eve@bank"}""", line, StringComparison.Ordinal);
+        Assert.DoesNotContain('\e', line);
+    }
+
+    [Theory]
+    [InlineData("203.0.113.7", "192.0.2.1", " (forwarded for 203.0.113.7)")]
+    [InlineData("10.6.6.6, [2001:db8::7]:4711", "::ffff:192.0.2.1", " (forwarded for 2001:db8::7)")]
+    [InlineData("10.6.6.6", "203.0.113.7", " (forwarded for 203.0.113.7)")] // ASP.NET Core has applied the last entry
+    [InlineData("any text", "192.0.2.1", "")]
+    public async Task The_origin_is_the_connection_and_the_address_that_the_nearest_proxy_names(
+        string header,
+        string remote,
+        string expected
+    )
+    {
+        var request = Request(Ada, "GET /a");
+        request.Request.Headers["X-Forwarded-For"] = header;
+        request.Connection.RemoteIpAddress = IPAddress.Parse(remote);
+
+        await SendAsync(request);
+
+        Assert.Equal([$"Request 7 of ada from 192.0.2.1{expected}: GET /a"], TakeLines());
+    }
+
+    [Theory]
+    [InlineData($"ada {Ada}\nbob {Ada}", "on two lines")]
+    [InlineData($"ada {Ada}\nbob {Application}", "must differ")]
+    [InlineData($"ada {Ada}\nbob", "16 to 256")]
+    [InlineData($"{Ada} {Bob}", "name first")]
+    [InlineData($"#ada {Ada}", "16 to 256")]
+    [InlineData(" ", "16 to 256")]
+    public void Unsafe_lists_of_tokens_are_refused(string tokens, string expected)
+    {
+        var problem = Assert.Single(new HttpOptions { Token = tokens, ApplicationToken = Application }.Problems());
+
+        Assert.Contains(expected, problem, StringComparison.Ordinal);
+        Assert.DoesNotContain(Ada, problem, StringComparison.Ordinal);
+    }
+
+    private static Task SendAsync(HttpContext request) =>
+        RequestGuard.InvokeAsync(request, static _ => Task.CompletedTask);
+
+    private DefaultHttpContext Request(string token, string line, params object[] metadata)
+    {
+        var parts = line.Split(' ', '?');
+        var context = new DefaultHttpContext { RequestServices = _services, TraceIdentifier = "7" };
+        (context.Request.Method, context.Request.Path) = (parts[0], parts[1]);
+        context.Request.QueryString = new(parts is [_, _, var query] ? $"?{query}" : "");
+        context.Request.Headers.Authorization = $"Bearer {token}";
+        var connection = new DefaultConnectionContext { RemoteEndPoint = IPEndPoint.Parse("192.0.2.1:1") };
+        context.Features.Set(ConnectionIdentity.Of(connection));
+        context.SetEndpoint(
+            new RouteEndpoint(
+                static _ => Task.CompletedTask,
+                RoutePatternFactory.Parse("/{route}"),
+                order: 0,
+                new(metadata),
+                displayName: null
+            )
+        );
+        return context;
+    }
+
+    private Task EndIntervalAsync() => _services.GetRequiredService<OperatorLog>().StopAsync(CancellationToken.None);
+
+    private string[] TakeLines() => [.. _log.Collector.GetSnapshot(true).Select(static record => record.Message)];
+}
