@@ -1,16 +1,18 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Routing.Patterns;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Testing;
+using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
-namespace OrleansPbft.Server.Tests;
+namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>What <see cref="RequestGuard"/> logs. <see cref="OperatorAccessTests"/> tests it in a silo.</summary>
+/// <summary>What <see cref="RequestGuard"/> logs. <c>OperatorAccessTests</c> tests it in a silo.</summary>
 public sealed class OperatorLogTests : IDisposable
 {
     private const string Ada = "the-token/of-ada";
@@ -163,6 +165,40 @@ public sealed class OperatorLogTests : IDisposable
         Assert.Equal([$"Request 7 of ada from 192.0.2.1{expected}: GET /a"], TakeLines());
     }
 
+    [Fact]
+    public async Task A_withdrawal_aborts_the_open_requests_of_that_token_alone()
+    {
+        var (ofAda, ofBob, end) = (new Lifetime(), new Lifetime(), new TaskCompletionSource());
+        Task[] open = [Open(Ada, ofAda), Open(Bob, ofBob)];
+
+        await _services.GetRequiredService<HttpAccess>().ReplaceAsync(OperatorToken.Parse(Bob));
+        end.SetResult();
+        await Task.WhenAll(open);
+
+        Assert.Equal((true, false), (ofAda.IsAborted, ofBob.IsAborted));
+
+        Task Open(string token, IHttpRequestLifetimeFeature lifetime)
+        {
+            var request = Request(token, "GET /events");
+            request.Features.Set(lifetime);
+            return RequestGuard.InvokeAsync(request, _ => end.Task);
+        }
+    }
+
+    [Fact]
+    public async Task A_local_program_is_no_operator_after_the_last_withdrawal()
+    {
+        var (request, loopback) = (Request(token: "", "GET /a"), IPEndPoint.Parse("127.0.0.1:1"));
+        request.Features.Set(
+            ConnectionIdentity.Of(new DefaultConnectionContext { LocalEndPoint = loopback, RemoteEndPoint = loopback })
+        );
+
+        await _services.GetRequiredService<HttpAccess>().ReplaceAsync([]);
+        await SendAsync(request);
+
+        Assert.Equal(StatusCodes.Status401Unauthorized, request.Response.StatusCode);
+    }
+
     [Theory]
     [InlineData($"ada {Ada}\nbob {Ada}", "on two lines")]
     [InlineData($"ada {Ada}\nbob {Application}", "must differ")]
@@ -205,4 +241,13 @@ public sealed class OperatorLogTests : IDisposable
     private Task EndIntervalAsync() => _services.GetRequiredService<OperatorLog>().StopAsync(CancellationToken.None);
 
     private string[] TakeLines() => [.. _log.Collector.GetSnapshot(true).Select(static record => record.Message)];
+
+    private sealed class Lifetime : IHttpRequestLifetimeFeature
+    {
+        public bool IsAborted { get; private set; }
+
+        public CancellationToken RequestAborted { get; set; }
+
+        public void Abort() => IsAborted = true;
+    }
 }
