@@ -100,7 +100,14 @@ internal sealed class GlobalOptions(TextWriter notices)
     public static void UseTokenIn(string folder)
     {
         var path = Path.Combine(folder, ConfigFolder.Token);
-        SiloHttp.Token ??= File.Exists(path) ? SecretFile.ReadText(path).Trim() : null;
+        if (SiloHttp.Token is not null || !File.Exists(path))
+            return;
+        var lines = SecretFile.ReadText(path).Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        SiloHttp.Token = Array.FindAll(lines, static line => line[0] != '#') is [var only]
+            ? only.Split(' ')[^1]
+            : throw new UsageException(
+                $"{path} does not have exactly one token, and the silo's log must name the right operator. Put yours into the variable Pbft__Client__Token."
+            );
     }
 
     /// <summary>How long a request may take.</summary>
