@@ -36,7 +36,8 @@ internal sealed record ConsoleIo
             HistoryPath = HistoryFile.DefaultPath(Environment.GetEnvironmentVariable),
             InputBytes = Console.OpenStandardInput,
             OutputBytes = Console.OpenStandardOutput,
-            EnterAsync = WaitForEnterAsync,
+            EnterAsync = ReadUnseenAsync,
+            ReadSecretAsync = Console.IsInputRedirected ? null : ReadUnseenAsync,
         };
 
     /// <summary>Standard input.</summary>
@@ -98,6 +99,9 @@ internal sealed record ConsoleIo
     /// <summary>Waits until the user presses Enter. Returns at once by default.</summary>
     public Func<CancellationToken, Task> EnterAsync { get; init; } = static _ => Task.CompletedTask;
 
+    /// <summary>Reads a line from the terminal without showing it; null if standard input is no terminal.</summary>
+    public Func<CancellationToken, Task<string>>? ReadSecretAsync { get; init; }
+
     /// <summary>
     /// Shows progress. On a terminal, each line replaces the previous line, and an empty line clears the display.
     /// Otherwise at most one line is written every ten seconds.
@@ -129,16 +133,19 @@ internal sealed record ConsoleIo
 
     private static bool IsDumb(string? terminal) => terminal == "dumb";
 
-    private static async Task WaitForEnterAsync(CancellationToken cancellationToken)
+    private static async Task<string> ReadUnseenAsync(CancellationToken cancellationToken)
     {
-        // This does not read a line, because a read cannot be cancelled and would take the next line that the user
+        // This does not use ReadLine, because a read cannot be cancelled and would take the next line that the user
         // types.
+        var line = "";
         while (true)
         {
             while (!Console.KeyAvailable)
                 await Task.Delay(50, cancellationToken);
-            if (Console.ReadKey(intercept: true).Key == ConsoleKey.Enter)
-                return;
+            var key = Console.ReadKey(intercept: true);
+            if (key.Key == ConsoleKey.Enter)
+                return line;
+            line = key.Key == ConsoleKey.Backspace ? line[..Math.Max(0, line.Length - 1)] : line + key.KeyChar;
         }
     }
 }

@@ -89,7 +89,8 @@ internal static partial class ProcessControl
             child.Kill(entireProcessTree: true); // does nothing if the child has just exited
     }
 
-    private static Process Start(ProcessStartInfo start)
+    /// <exception cref="IOException">The program cannot be started.</exception>
+    public static Process Start(ProcessStartInfo start)
     {
         // .NET looks for a relative path beside this process's executable first, and could start another build than the
         // user means. Only a bare name that the current directory lacks is left to its search.

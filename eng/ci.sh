@@ -4,7 +4,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
 export DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 # a thread that spins takes a core from another process
-export PBFT_REQUIRE="bash chromium icu node npm openssl prometheus redis-server tzdata" # see Requires.cs
+export PBFT_REQUIRE="bash chromium icu node npm openssl pkcs11-tool prometheus redis-server softhsm2-util tzdata" # see Requires.cs
 
 results=$(mktemp -d)
 trap 'rm -rf "$results"' EXIT
@@ -46,6 +46,8 @@ install_programs() {
   for package in "$@"; do dpkg -s "$package" >/dev/null 2>&1 || missing+=("$package"); done
   [ -n "${PBFT_CHROMIUM:-}" ] || [ -x /usr/bin/chromium ] || missing+=(chromium)
   command -v npm >/dev/null || missing+=(nodejs npm)
+  command -v pkcs11-tool >/dev/null || missing+=(opensc)
+  command -v softhsm2-util >/dev/null || missing+=(softhsm2)
   for program in unzip curl openssl redis-server prometheus; do command -v "$program" >/dev/null || missing+=("$program"); done
   if [ ${#missing[@]} -gt 0 ] && command -v apt-get >/dev/null; then
     step "what some tests need: ${missing[*]}"

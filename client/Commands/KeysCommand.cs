@@ -70,14 +70,19 @@ internal static class KeysCommand
         var address = command.AddRequired<string>("--address", "host:port", "Where the others reach your silo.");
         var httpPort = command.AddOption("--http-port", "port", "The port of the silo's HTTP API.", DefaultHttpPort);
         var (output, cluster) = AddNewFolder(command);
-        return context.WithAction(command, parse =>
+        var adminKey = new AdminKeyOptions(context, command);
+        return context.WithAction(command, (parse, cancelled) =>
         {
             var (member, port) = (RequireName(parse.GetRequiredValue(name)), parse.GetValue(httpPort));
             if (port is < 1 or > 65_535)
                 throw new UsageException($"--http-port must be 1 to 65535, but is {port}.");
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             var folder = parse.GetValue(output) ?? new(member);
-            return FederationGenerator.MakeMember(folder, member, AddressOf(parse.GetValue(address)!), port, file);
+            var (at, access) = (AddressOf(parse.GetValue(address)!), adminKey.AccessOf(parse, cancelled));
+            using var admin = adminKey.FileOf(parse) is { } given ? new AdminKey(given, access) : null;
+            if (admin is null && access.Signer is not null)
+                throw new UsageException($"Name the signer's public key with --admin-key. {AdminKey.Manual}");
+            return Task.FromResult(FederationGenerator.MakeMember(folder, member, at, port, file, admin));
         });
     }
 
@@ -111,8 +116,12 @@ internal static class KeysCommand
         );
         copies.Arity = ArgumentArity.OneOrMore;
         var member = new MemberOptions(context, command);
-        return context.WithAction(command, parse =>
-            FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), member.AdminKeyOf(parse))
+        return context.WithAction(command, (parse, cancelled) =>
+            Task.FromResult(
+                FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), self =>
+                    member.OpenAdminKey(parse, self, cancelled)
+                )
+            )
         );
     }
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using Microsoft.Extensions.Configuration;
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
@@ -20,13 +21,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         "folder",
         "Your member's folder. By default that of --config."
     );
-    private readonly Option<string?>? _adminKey = signs
-        ? command.AddOption<string?>(
-            "--admin-key",
-            "file",
-            $"Your administrator's key. By default {ConfigFolder.AdminKey} in your member's folder."
-        )
-        : null;
+    private readonly AdminKeyOptions? _adminKey = signs ? new(context, command) : null;
 
     /// <summary>Describes an open proposal.</summary>
     public static IEnumerable<string> LinesOf(ProposalDocument proposal) =>
@@ -65,8 +60,12 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     public bool NamesSilo(ParseResult parse) =>
         parse.Has(_folder) || context.Options.TargetOf(parse).Endpoint is not null || FindFolder(parse) is not null;
 
-    public string AdminKeyOf(ParseResult parse) =>
-        parse.GetValue(_adminKey!) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey);
+    public AdminKey OpenAdminKey(ParseResult parse, Member self, CancellationToken cancelled) =>
+        AdminKey.OpenCurrent(
+            _adminKey!.FileOf(parse) ?? Path.Combine(FolderOf(parse), ConfigFolder.AdminKey),
+            self,
+            _adminKey.AccessOf(parse, cancelled)
+        );
 
     /// <summary>Finds the member that the command line acts for.</summary>
     /// <exception cref="UsageException">The folder's member is not in the current configuration.</exception>
@@ -106,11 +105,13 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     /// <summary>
     /// Replaces the member's voting key. The member's administrator signs the change, which begins a new epoch.
     /// </summary>
+    /// <param name="saveKey">Called once, after the administrator has signed and before the change is sent.</param>
     /// <returns>The fingerprint of the new key.</returns>
     public async Task<string> RenewVotingKeyAsync(
         ParseResult parse,
         Func<Member, Task<ProvenKey>> createKey,
-        CancellationToken cancelled
+        CancellationToken cancelled,
+        Action? saveKey = null
     )
     {
         ProvenKey? next = null;
@@ -118,10 +119,17 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         {
             var (service, current) = await ConnectAsync(context, parse, cancelled);
             var self = SelfIn(current, parse);
-            using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
-            if (admin.PublicKey != self.AdminKey)
-                throw new UsageException($"{AdminKeyOf(parse)} is not the administrator's key of {self.Name}.");
-            await service.RenewVotingKeyAsync(self.Name, admin, async () => next = await createKey(self), cancelled);
+            using var admin = OpenAdminKey(parse, self, cancelled);
+            await service.RenewVotingKeyAsync(self.Name, async () => next = await createKey(self), Sign, cancelled);
+
+            RenewVotingKey Sign(ClusterConfiguration epoch, ProvenKey key, Instant now)
+            {
+                var signer = admin.For(Where(epoch), $"{self.Name} gets the voting key {FingerprintOf(key)}");
+                var renewal = RenewVotingKey.Of(epoch, self.Name, key, now, signer);
+                saveKey?.Invoke();
+                saveKey = null;
+                return renewal;
+            }
         }
         catch (PbftTimeoutException)
         {
@@ -134,7 +142,10 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             );
         }
 
-        return PublicKey.TryParse(next!.Key, out var key) ? key.Fingerprint : next.Key;
+        return FingerprintOf(next!);
+
+        static string FingerprintOf(ProvenKey next) =>
+            PublicKey.TryParse(next.Key, out var key) ? key.Fingerprint : next.Key;
     }
 
     /// <summary>Sets <see cref="ProposeAsync"/> as the action of the command, and returns the command.</summary>
@@ -152,15 +163,18 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     )
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
-        var edit = new ConfigurationEdit(current, SelfIn(current, parse));
+        var self = SelfIn(current, parse);
+        using var admin = OpenAdminKey(parse, self, cancelled);
+        var edit = new ConfigurationEdit(current, self, admin);
         change(edit, parse);
         var changes = ConfigurationChanges.Between(current.Settings, edit.Settings);
-        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), edit.Proposer.AdminKey);
-        var record = await service.ReadAsync(edit.Proposer.Name, cancelled);
-        var propose = Propose.Of(current, record, changes, edit.Proofs, admin) with
+        var record = await service.ReadAsync(self.Name, cancelled);
+        var signer = admin.For(Statement(current, "Propose", record.NextProposal, changes));
+        var propose = Propose.Of(current, record, changes, edit.Proofs, signer) with
         {
             ClientProofs = [.. edit.ClientProofs.Select(static proof => $"{proof}")],
         };
+        edit.SaveKey?.Invoke();
         return Describe(current, propose.Id, changes, await service.SubmitAsync(propose, cancelled));
     }
 
@@ -174,8 +188,9 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     {
         var (service, current) = await ConnectAsync(context, parse, cancelled);
         var (self, proposal) = (SelfIn(current, parse), await FindAsync(service, id, cancelled));
-        using var admin = KeyFile.LoadCurrent(AdminKeyOf(parse), self.AdminKey);
-        var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, admin), cancelled);
+        using var admin = OpenAdminKey(parse, self, cancelled);
+        var signer = admin.For(Statement(current, $"{response}", proposal.Id, proposal.Changes));
+        var record = await service.SubmitAsync(Respond.Of(current, self.Name, proposal, response, signer), cancelled);
         // Do not poll for the outcome of a proposal to run a new build. The silos exit when that proposal takes effect,
         // so they could not answer.
         if (record.Open is { Round: not null } && proposal.Changes.Touches(Setting.Program))
@@ -221,6 +236,16 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             .AddJsonFile(Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings)), optional: true)
             .Build();
 
+    private static string Where(ClusterConfiguration current) =>
+        $"cluster {current.Membership.ClusterId}, epoch {current.Epoch}";
+
+    private static string[] Statement(
+        ClusterConfiguration current,
+        string verb,
+        string id,
+        ConfigurationChanges changes
+    ) => [Where(current), $"{verb} {id}:", .. changes.Describe(current.Settings).Select(static line => $"  {line}")];
+
     private static CommandOutput Describe(
         ClusterConfiguration current,
         string id,
@@ -250,7 +275,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
 }
 
 /// <summary>The new configuration of a proposal, while a command is still editing it.</summary>
-internal sealed class ConfigurationEdit(ClusterConfiguration current, Member proposer)
+internal sealed class ConfigurationEdit(ClusterConfiguration current, Member proposer, AdminKey admin)
 {
     public ClusterConfiguration Current => current;
 
@@ -265,6 +290,9 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
 
     /// <summary>The proofs of the new <see cref="ClientClaim"/>s.</summary>
     public List<SignedName> ClientProofs { get; } = [];
+
+    /// <summary>Saves a new private key, after the proposal is signed and before it is sent.</summary>
+    public Action? SaveKey { get; private set; }
 
     public void AddClient(SignedName proof)
     {
@@ -312,19 +340,26 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
             Settings[name] = value;
     }
 
+    public void RotateAdminKey()
+    {
+        using var next = admin.OpenNext();
+        SetKey(Setting.AdminKeyOf(proposer.Name), next.ForPossession(proposer.Name));
+    }
+
     /// <summary>
-    /// Replaces one of the proposer's keys. The new key's file is created beside <paramref name="keyFile"/>, unless it
-    /// already exists.
+    /// Replaces the proposer's identity key with the one that waits beside <paramref name="keyFile"/>, or else with
+    /// <paramref name="fresh"/>.
     /// </summary>
-    public void Rotate(string setting, string keyFile)
+    public void RotateIdentityKey(string keyFile, KeyPair fresh)
     {
         // If an earlier rotation has taken effect, its key may still be in the "next" file. LoadCurrent moves that key
         // to the regular file, so that this rotation creates a fresh key.
-        if (PublicKey.TryParse(current.Settings[setting], out var inUse) && File.Exists(keyFile))
-            KeyFile.LoadCurrent(keyFile, inUse).Dispose();
-        using var next = KeyFile.LoadOrCreate(ConfigFolder.NextOf(keyFile));
-        Settings[setting] = next.ToString();
-        Proofs[next.PublicKey.Fingerprint] = SigningInput.Possession(proposer.Name).Sign(next);
+        if (File.Exists(keyFile))
+            KeyFile.LoadCurrent(keyFile, proposer.IdentityKey).Dispose();
+        var path = ConfigFolder.NextOf(keyFile);
+        using var waiting = File.Exists(path) ? KeyFile.Load(path) : null;
+        SetKey(Setting.IdentityKeyOf(proposer.Name), waiting ?? fresh);
+        SaveKey = waiting is null ? () => KeyFile.Save(path, fresh) : null;
     }
 
     /// <exception cref="UsageException">There is no such member.</exception>
@@ -333,4 +368,10 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
         ?? throw new UsageException(
             $"There is no member {name}, but {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}."
         );
+
+    private void SetKey(string setting, ISigner key)
+    {
+        Settings[setting] = $"{key.PublicKey}";
+        Proofs[key.PublicKey.Fingerprint] = SigningInput.Possession(proposer.Name).Sign(key);
+    }
 }

@@ -107,8 +107,15 @@ internal static class MembersCommand
         var member = new MemberOptions(context, command);
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            if (parse.GetValue(kind) != "voting")
-                return await member.ProposeAsync(parse, Rotate, cancelled);
+            if (parse.GetValue(kind) == "admin")
+                return await member.ProposeAsync(parse, static (edit, _) => edit.RotateAdminKey(), cancelled);
+            if (parse.GetValue(kind) == "identity")
+            {
+                using var fresh = KeyPair.Create();
+                var file = Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey);
+                return await member.ProposeAsync(parse, (edit, _) => edit.RotateIdentityKey(file, fresh), cancelled);
+            }
+
             var silo = member.SiloOf(parse);
             var key = await member.RenewVotingKeyAsync(
                 parse,
@@ -125,17 +132,6 @@ internal static class MembersCommand
                 new { votingKey = key }
             );
         });
-
-        void Rotate(ConfigurationEdit edit, ParseResult parse)
-        {
-            if (parse.GetValue(kind) == "admin")
-                edit.Rotate(Setting.AdminKeyOf(edit.Proposer.Name), member.AdminKeyOf(parse));
-            else
-                edit.Rotate(
-                    Setting.IdentityKeyOf(edit.Proposer.Name),
-                    Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey)
-                );
-        }
     }
 
     private static Command CreateDeclareLost(CommandContext context)
@@ -154,7 +150,12 @@ internal static class MembersCommand
         {
             var storage = new DirectoryStorage(parse.GetValue(journal) ?? member.JournalDirectoryOf(parse));
             MemberDirectory.RequireEmpty(storage);
-            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
+            using var created = KeyPair.Create();
+            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled, () =>
+            {
+                MemberDirectory.RequireEmpty(storage); // a second attempt may have succeeded while the signer waited
+                MemberDirectory.Create(storage, created);
+            });
             return CommandOutput.Done(
                 [
                     $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
@@ -166,8 +167,6 @@ internal static class MembersCommand
             async Task<ProvenKey> CreateAsync(Member self)
             {
                 await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
-                using var created = KeyPair.Create();
-                MemberDirectory.Create(storage, created);
                 return ProvenKey.Of(self.Name, created);
             }
         });

@@ -50,7 +50,7 @@ internal static class UpgradeCommand
         var build = SiloProgram.AddArgument(command, "the new build", ArgumentArity.OneOrMore);
         var backup = command.AddOption<FileInfo?>("--backup", "file", "The data. By default a new backup.");
         var allowsRemovals = command.AddFlag("--allow-removal", "Consent to the removals that the check lists.");
-        var member = new MemberOptions(context, command);
+        var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var folder = member.FolderOf(parse);

@@ -70,19 +70,21 @@ internal static class FederationGenerator
     /// <param name="cluster">
     /// The cluster that the member will join; null if the member is a founder of a new cluster.
     /// </param>
+    /// <param name="admin">The administrator's key, of which the folder gets the public key; null to make one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeMember(
         DirectoryInfo folder,
         string name,
         ReplicaAddress address,
         int httpPort,
-        ClusterFile? cluster
+        ClusterFile? cluster,
+        AdminKey? admin
     )
     {
         KeyFolder.RequireEmpty(folder);
         if (cluster?.Current.Find(name) is not null)
             throw new UsageException($"The cluster has a member {name} already. Choose another name.");
-        using var keys = new NewMemberKeys(name, address);
+        using var keys = new NewMemberKeys(name, address, admin?.ForPossession(name));
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
@@ -115,7 +117,7 @@ internal static class FederationGenerator
     /// The document does not list this member with the address and keys in the member's own file, or a key lacks its
     /// proof.
     /// </exception>
-    public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
+    public static CommandOutput Sign(FileInfo[] copies, string folder, Func<Member, AdminKey> openAdminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
         var file = ClusterFile.Load(copies[0].FullName, allowsUnsigned: true);
@@ -145,8 +147,9 @@ internal static class FederationGenerator
             // This founder has computed an import or a recovery itself, from keys that were proven then.
             if (file.Founding.Recovered == default)
                 ClientClaim.RequireProofs(ClientClaim.In(file.Founding), file.ClientProofs);
-            using var admin = KeyFile.Load(adminKey);
-            file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
+            using var admin = openAdminKey(own.ToMember());
+            var signer = admin.For(["the founding document", .. KeyDescription.LinesOf(file)]);
+            file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(signer));
         }
 
         // Install before saving, so that no signature is written if the installation is refused.

@@ -105,9 +105,13 @@ internal static class KeyDescription
     {
         if (!path.EndsWith(".json", StringComparison.OrdinalIgnoreCase))
         {
-            var key = KeyFile.PublicKeyIn(path)!.Value;
+            if (AdminKey.IsEncrypted(path))
+                return (["an encrypted private key"], new { });
+            var (what, key) = AdminKey.IsPublic(path)
+                ? ("a public key", AdminKey.ReadPublic(path))
+                : ("a private key; only its owner can read it", KeyFile.PublicKeyIn(path)!.Value);
             return (
-                [$"a private key; only its owner can read it. Fingerprint {key.Fingerprint}, public key {key}"],
+                [$"{what}. Fingerprint {key.Fingerprint}, public key {key}"],
                 new { key.Fingerprint, publicKey = key.ToString() }
             );
         }

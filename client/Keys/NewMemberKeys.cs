@@ -15,12 +15,17 @@ internal sealed class NewMemberKeys : IDisposable
     private readonly KeyPair _identity = KeyPair.Create();
     private readonly KeyPair _voting = KeyPair.Create();
     private readonly KeyPair _client = KeyPair.Create();
+    private readonly KeyPair? _admin;
     private readonly ReplicaAddress _address;
 
-    public NewMemberKeys(string name, ReplicaAddress address) =>
+    /// <param name="admin">An administrator's key that is kept elsewhere; null to make one.</param>
+    public NewMemberKeys(string name, ReplicaAddress address, ISigner? admin = null)
+    {
+        Admin = admin ?? (_admin = KeyPair.Create());
         (_address, File) = (address, MemberFile.Of(name, address, Admin, _identity, _voting, _client));
+    }
 
-    public KeyPair Admin { get; } = KeyPair.Create();
+    public ISigner Admin { get; }
 
     /// <summary>The member's public file, with its name, address and public keys.</summary>
     public MemberFile File { get; }
@@ -29,7 +34,12 @@ internal sealed class NewMemberKeys : IDisposable
     public void Save(string folder, int httpPort)
     {
         KeyFolder.Create(folder);
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.AdminKey), Admin);
+        using var admin = Admin.PublicKey.TryImport()!;
+        var adminFile = Path.Combine(folder, ConfigFolder.AdminKey);
+        if (_admin is null)
+            KeyFolder.WritePublic(adminFile, admin.ExportSubjectPublicKeyInfoPem() + "\n");
+        else
+            KeyFile.Save(adminFile, _admin);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.IdentityKey), _identity);
         KeyFile.Save(Path.Combine(folder, ConfigFolder.ClientKey), _client);
         MemberDirectory.Create(new DirectoryStorage(Path.Combine(folder, ConfigFolder.Journals)), _voting);
@@ -45,7 +55,7 @@ internal sealed class NewMemberKeys : IDisposable
 
     public void Dispose()
     {
-        Admin.Dispose();
+        _admin?.Dispose();
         _identity.Dispose();
         _voting.Dispose();
         _client.Dispose();

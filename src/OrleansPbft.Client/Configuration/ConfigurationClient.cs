@@ -34,10 +34,11 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     /// <param name="createKey">
     /// Creates the new key. Called at most once, after an ordered read has shown that the cluster has a quorum.
     /// </param>
+    /// <param name="sign">Makes the command for an epoch, the new key and the agreed time.</param>
     public async Task RenewVotingKeyAsync(
         string member,
-        KeyPair admin,
         Func<Task<ProvenKey>> createKey,
+        Func<ClusterConfiguration, ProvenKey, Instant, RenewVotingKey> sign,
         CancellationToken cancellationToken
     )
     {
@@ -50,7 +51,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
             var epoch = current();
             try
             {
-                await SubmitAsync(RenewVotingKey.Of(epoch, member, next, TimeOf(record), admin), cancellationToken);
+                await SubmitAsync(sign(epoch, next, TimeOf(record)), cancellationToken);
                 return;
             }
             catch (PbftOperationException)

@@ -10,7 +10,8 @@ internal static class ConfigFolder
     public const string Member = "member.json";
 
     /// <summary>
-    /// The private key with which a member approves changes of the configuration. The silo does not need it.
+    /// The key with which a member approves changes of the configuration: the private key, which may be encrypted, or
+    /// only the public key of an outside signer. The silo does not need it.
     /// </summary>
     public const string AdminKey = "admin.pem";
 

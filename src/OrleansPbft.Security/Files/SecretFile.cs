@@ -34,7 +34,7 @@ internal static partial class SecretFile
             );
         }
 
-        if (stream.Length > MaxBytes)
+        if (stream.CanSeek && stream.Length > MaxBytes)
             throw new CryptographicException($"The file {path} is too long for a key or a token.");
         using var reader = new StreamReader(stream);
         return reader.ReadToEnd();

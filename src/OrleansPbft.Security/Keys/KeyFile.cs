@@ -86,12 +86,16 @@ public static class KeyFile
     /// <returns>The key that is now at <paramref name="path"/>. It may differ from the wanted key.</returns>
     internal static KeyPair LoadCurrent(string path, PublicKey? wanted)
     {
-        var next = ConfigFolder.NextOf(path);
-        if (wanted is null || PublicKeyIn(next) != wanted)
-            return Load(path);
-        FileSharing.Replace(next, path);
-        FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
+        if (wanted is not null && PublicKeyIn(ConfigFolder.NextOf(path)) == wanted)
+            CompleteRotation(path);
         return Load(path);
+    }
+
+    /// <summary>Replaces a key file with its <c>.next.pem</c> file.</summary>
+    internal static void CompleteRotation(string path)
+    {
+        FileSharing.Replace(ConfigFolder.NextOf(path), path);
+        FileSync.FlushDirectory(Path.GetDirectoryName(Path.GetFullPath(path))!);
     }
 
     /// <summary>Gets the public half of the key in a file; null if there is no such file.</summary>

@@ -14,7 +14,7 @@ namespace OrleansPbft;
 /// Console.WriteLine(key.PublicKey.Fingerprint);
 /// </code>
 /// </example>
-public sealed class KeyPair : IDisposable
+public sealed class KeyPair : IDisposable, ISigner
 {
     /// <summary>The length of a secret in bytes.</summary>
     internal const int SecretBytes = 32;
@@ -34,6 +34,8 @@ public sealed class KeyPair : IDisposable
 
     /// <summary>The public key.</summary>
     internal PublicKey PublicKey { get; }
+
+    PublicKey ISigner.PublicKey => PublicKey;
 
     /// <summary>The id of the client that has this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;
@@ -62,12 +64,18 @@ public sealed class KeyPair : IDisposable
     /// <exception cref="CryptographicException">
     /// The text does not contain exactly one unencrypted P-256 private key.
     /// </exception>
-    public static KeyPair FromPem(ReadOnlySpan<char> pem)
+    public static KeyPair FromPem(ReadOnlySpan<char> pem) => FromPem(pem, passphrase: null);
+
+    /// <summary>Reads a P-256 key pair from PEM, which must be encrypted PKCS #8 if there is a passphrase.</summary>
+    internal static KeyPair FromPem(ReadOnlySpan<char> pem, string? passphrase)
     {
         var key = ECDsa.Create();
         try
         {
-            key.ImportFromPem(pem);
+            if (passphrase is null)
+                key.ImportFromPem(pem);
+            else
+                key.ImportFromEncryptedPem(pem, passphrase);
             var curve = key.ExportParameters(includePrivateParameters: true).Curve; // throws for a public key
             if (!curve.IsNamed || curve.Oid.Value != ECCurve.NamedCurves.nistP256.Oid.Value)
                 throw new CryptographicException("The key is not on the curve P-256.");
@@ -120,6 +128,8 @@ public sealed class KeyPair : IDisposable
             _keys.Return(key);
         }
     }
+
+    void ISigner.Sign(in Digest hash, Span<byte> signature) => Sign(hash, signature);
 
     /// <summary>The key in the form that .NET needs for TLS and certificates.</summary>
     internal ECDsa ToECDsa() => ECDsa.Create(_parameters);

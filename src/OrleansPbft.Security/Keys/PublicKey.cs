@@ -58,6 +58,22 @@ internal readonly struct PublicKey : IEquatable<PublicKey>
         return ok;
     }
 
+    /// <summary>Reads a SubjectPublicKeyInfo in PEM; null unless the text has exactly one key, which is on P-256.</summary>
+    internal static PublicKey? TryFromPem(string pem)
+    {
+        using var imported = ECDsa.Create();
+        try
+        {
+            imported.ImportFromPem(pem);
+            var point = imported.ExportParameters(includePrivateParameters: false).Q;
+            return new PublicKey([.. point.X!, .. point.Y!]) is var key && key.IsValid() ? key : null;
+        }
+        catch (Exception e) when (e is CryptographicException or ArgumentException or PlatformNotSupportedException)
+        {
+            return null; // .NET reports other text only by throwing
+        }
+    }
+
     /// <summary>Writes the 64 bytes.</summary>
     /// <exception cref="ArgumentOutOfRangeException">
     /// <paramref name="destination"/> is shorter than 64 bytes.

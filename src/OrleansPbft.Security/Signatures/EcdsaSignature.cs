@@ -1,3 +1,5 @@
+using System.Formats.Asn1;
+using System.Numerics;
 using System.Security.Cryptography;
 
 namespace OrleansPbft.Security;
@@ -22,6 +24,32 @@ internal static class EcdsaSignature
         signature.Length == 2 * NumberBytes
         && IsInRange(signature[..NumberBytes])
         && IsInRange(signature[NumberBytes..]);
+
+    /// <summary>Reads what another program has signed, as r ‖ s or in DER. Returns r ‖ s, or null unless it is valid.</summary>
+    public static byte[]? ReadVerified(ECDsa key, byte[] hash, byte[] signature) =>
+        // The length does not tell the form, because DER can have 64 bytes too.
+        Array.Find([signature, FromDer(signature)], candidate => Verify(key, hash, candidate));
+
+    /// <summary>Converts a signature in DER to r ‖ s. The result is not well-formed if the input is not.</summary>
+    public static byte[] FromDer(ReadOnlyMemory<byte> der)
+    {
+        try
+        {
+            var outer = new AsnReader(der, AsnEncodingRules.DER);
+            var sequence = outer.ReadSequence();
+            byte[] signature = [.. ToBytes(sequence.ReadInteger()), .. ToBytes(sequence.ReadInteger())];
+            return sequence.HasData || outer.HasData ? [] : signature;
+        }
+        catch (AsnContentException)
+        {
+            return []; // AsnReader reports malformed DER only by throwing
+        }
+
+        static byte[] ToBytes(BigInteger number) =>
+            number > 0 && number.ToByteArray(isUnsigned: true, isBigEndian: true) is { Length: <= NumberBytes } bytes
+                ? [.. new byte[NumberBytes - bytes.Length], .. bytes]
+                : [];
+    }
 
     private static bool IsInRange(ReadOnlySpan<byte> number) =>
         number.ContainsAnyExcept((byte)0) && number.SequenceCompareTo(CurveOrder) < 0;

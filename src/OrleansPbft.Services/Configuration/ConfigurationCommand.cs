@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
@@ -54,7 +55,7 @@ internal sealed record Propose(
         MemberRecord proposer,
         ConfigurationChanges changes,
         Dictionary<string, byte[]> proofs,
-        KeyPair admin
+        ISigner admin
     ) =>
         new(
             proposer.Name,
@@ -91,7 +92,7 @@ internal sealed record Respond(string Member, string Id, ProposalResponse Respon
         string member,
         ConfigurationProposal proposal,
         ProposalResponse response,
-        KeyPair key
+        ISigner key
     ) => new(member, proposal.Id, response, Statement(current, proposal, response).Sign(key));
 
     public static SigningInput Statement(
@@ -137,7 +138,7 @@ internal sealed record RenewVotingKey(string Member, long Epoch, long Time, Prov
         string member,
         ProvenKey next,
         Instant now,
-        KeyPair admin
+        ISigner admin
     ) =>
         new(
             member,

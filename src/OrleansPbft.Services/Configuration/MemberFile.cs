@@ -35,7 +35,7 @@ internal sealed record MemberFile(
     public static MemberFile Of(
         string name,
         ReplicaAddress address,
-        KeyPair admin,
+        ISigner admin,
         KeyPair identity,
         KeyPair voting,
         KeyPair client
@@ -43,7 +43,7 @@ internal sealed record MemberFile(
         new(
             name,
             $"{address}",
-            $"{admin}",
+            $"{admin.PublicKey}",
             $"{identity}",
             $"{voting}",
             $"{client}",
@@ -51,7 +51,7 @@ internal sealed record MemberFile(
         );
 
     /// <summary>Proves that a member holds these keys.</summary>
-    public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
+    public static Dictionary<string, byte[]> Prove(string member, params ISigner[] keys) =>
         keys.ToDictionary(static key => key.PublicKey.Fingerprint, SigningInput.Possession(member).Sign);
 
     /// <summary>Reads and verifies a file.</summary>

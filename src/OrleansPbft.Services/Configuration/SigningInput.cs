@@ -88,14 +88,14 @@ internal readonly struct SigningInput
     }
 
     /// <summary>Returns the signature: r ‖ s, 64 bytes.</summary>
-    public byte[] Sign(KeyPair key)
+    public byte[] Sign(ISigner key)
     {
         var signature = new byte[EnvelopeEncoding.SignatureBytes];
         key.Sign(_hash, signature);
         return signature;
     }
 
-    /// <inheritdoc cref="Sign(KeyPair)"/>
+    /// <inheritdoc cref="Sign(ISigner)"/>
     public byte[] Sign(ECDsa key)
     {
         Span<byte> hash = stackalloc byte[Digest.Bytes];

@@ -139,32 +139,12 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
             ? (name, NoteEncoding.ReadBase64(signature, "signature"))
             : throw new InvalidDataException("A line of its signatures is malformed.");
 
-    private static bool IsValid(Digest hash, PublicKey key, ReadOnlyMemory<byte> der)
-    {
-        try
-        {
-            var outer = new AsnReader(der, AsnEncodingRules.DER);
-            var sequence = outer.ReadSequence();
-            var (r, s) = (sequence.ReadInteger(), sequence.ReadInteger());
-            return !sequence.HasData
-                && !outer.HasData
-                && BigInteger.Min(r, s) > 0
-                && BigInteger.Max(r, s) < CurveOrder
-                && Verifier.Verify(hash, key, [.. ToScalar(r), .. ToScalar(s)]) == RejectReason.None;
-        }
-        catch (AsnContentException)
-        {
-            return false; // AsnReader reports malformed DER only by throwing
-        }
-    }
+    private static bool IsValid(Digest hash, PublicKey key, ReadOnlyMemory<byte> der) =>
+        EcdsaSignature.FromDer(der) is var signature
+        && EcdsaSignature.IsWellFormed(signature)
+        && Verifier.Verify(hash, key, signature) == RejectReason.None;
 
     private static BigInteger ToNumber(ReadOnlySpan<byte> bytes) => new(bytes, isUnsigned: true, isBigEndian: true);
-
-    private static byte[] ToScalar(BigInteger number)
-    {
-        var bytes = number.ToByteArray(isUnsigned: true, isBigEndian: true);
-        return [.. new byte[ScalarBytes - bytes.Length], .. bytes];
-    }
 
     private static byte[] KeyInfoOf(PublicKey key)
     {

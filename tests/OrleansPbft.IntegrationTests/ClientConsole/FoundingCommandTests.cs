@@ -127,8 +127,14 @@ public sealed class FoundingCommandTests : IAsyncLifetime
     {
         await AssembleAsync("doc.json");
 
-        await RefusedAsync("founders signed", "keys sign /doc.json --folder /a --admin-key /b/admin.pem");
-        await RefusedAsync("founders signed", "keys sign /doc.json --folder /a --admin-key /a/identity.pem");
+        await RefusedAsync(
+            "is not the administrator's key of a",
+            "keys sign /doc.json --folder /a --admin-key /b/admin.pem"
+        );
+        await RefusedAsync(
+            "is not the administrator's key of a",
+            "keys sign /doc.json --folder /a --admin-key /a/identity.pem"
+        );
     }
 
     [Fact]

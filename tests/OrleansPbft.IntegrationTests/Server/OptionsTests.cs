@@ -246,6 +246,8 @@ public sealed class OptionsTests
             ClientConsole.ConsoleSettings.EndpointKey,
             ClientConsole.ConsoleSettings.FolderKey,
             ClientConsole.ConsoleSettings.TokenKey,
+            ClientConsole.ConsoleSettings.SignerKey,
+            ClientConsole.ConsoleSettings.PassphraseKey,
             "Urls",
             EndpointSettings.ShutdownTimeoutKey,
         ];

@@ -76,12 +76,12 @@ public sealed class VotingKeyRenewalTests : IPbftClient
     private Task RenewAsync(string key) =>
         new ConfigurationClient(this, () => _cluster.Current).RenewVotingKeyAsync(
             "b",
-            Key("b/admin"),
             () =>
             {
                 _keys++;
                 return Task.FromResult(ProvenKey.Of("b", Key(key)));
             },
+            static (epoch, next, now) => RenewVotingKey.Of(epoch, "b", next, now, Key("b/admin")),
             TestContext.Current.CancellationToken
         );
 }

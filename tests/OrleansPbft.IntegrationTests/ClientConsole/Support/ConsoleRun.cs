@@ -20,7 +20,8 @@ internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
         TextReader lines,
         byte[]? bytes = null,
         bool isTerminal = false,
-        CancellationTokenSource? stop = null
+        CancellationTokenSource? stop = null,
+        Func<ConsoleIo, ConsoleIo>? changeIo = null
     )
     {
         await using var output = new StringWriter();
@@ -34,6 +35,7 @@ internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
             InputBytes = () => new MemoryStream(bytes ?? []),
             OutputBytes = () => raw,
         };
+        io = changeIo?.Invoke(io) ?? io;
         var exitCode = await ConsoleProgram.RunAsync(arguments, io, stop?.Token ?? CancellationToken.None).InTime();
         return new(exitCode, TextOf(output) + System.Text.Encoding.Latin1.GetString(raw.ToArray()), TextOf(errors));
 

@@ -1,0 +1,35 @@
+using System.CommandLine;
+using OrleansPbft.ClientConsole.Commands;
+using OrleansPbft.Security;
+
+namespace OrleansPbft.ClientConsole.Keys;
+
+/// <summary>The options of every command that signs with an <see cref="AdminKey"/>.</summary>
+internal sealed class AdminKeyOptions(CommandContext context, Command command)
+{
+    private readonly Option<string?> _file = command.AddOption<string?>(
+        "--admin-key",
+        "file",
+        $"Your administrator's private key, which may be encrypted, or the public key of --signer. By default {ConfigFolder.AdminKey} in your member's folder."
+    );
+    private readonly Option<string?> _signer = command.AddOption<string?>(
+        "--signer",
+        "program",
+        "The program that signs if the administrator's key file has only a public key. By default Pbft:Client:Signer."
+    );
+    private readonly Option<string?> _passphraseFile = command.AddOption<string?>(
+        "--passphrase-file",
+        "file",
+        "A file with the passphrase of an encrypted administrator's key. By default Pbft:Client:Passphrase, or else you are asked."
+    );
+
+    public string? FileOf(ParseResult parse) => parse.GetValue(_file);
+
+    public AdminKeyAccess AccessOf(ParseResult parse, CancellationToken cancelled) =>
+        new(
+            context,
+            parse.GetValue(_signer) ?? new ConsoleSettings().Signer,
+            parse.GetValue(_passphraseFile),
+            cancelled
+        );
+}
