@@ -8,8 +8,6 @@ internal sealed class ConsoleSettings
     internal const string EndpointKey = "Pbft:Client:Endpoint";
     internal const string FolderKey = "Pbft:Client:Config";
     internal const string TokenKey = "Pbft:Client:Token";
-    internal const string SignerKey = "Pbft:Client:Signer";
-    internal const string PassphraseKey = "Pbft:Client:Passphrase";
 
     public IConfiguration All { get; } =
         new ConfigurationBuilder()
@@ -31,10 +29,6 @@ internal sealed class ConsoleSettings
     /// null if none is set.
     /// </summary>
     public string? Token => Get(TokenKey);
-
-    public string? Signer => Get(SignerKey);
-
-    public string? Passphrase => Get(PassphraseKey);
 
     private string? Get(string key) => All[key] is { Length: > 0 } value ? value : null;
 }

@@ -122,17 +122,19 @@ internal sealed record AdminKeyAccess(
     CancellationToken Cancelled
 )
 {
+    public const string Variable = "PBFT_PASSPHRASE"; // no setting, so that it cannot be put into appsettings.json
+
     /// <summary>Reads a passphrase from the first line of its file, from the environment, or at the terminal.</summary>
     /// <exception cref="UsageException">There is none of these.</exception>
     public string ReadPassphrase(string keyFile)
     {
         if (PassphraseFile is not null)
             return SecretFile.ReadText(PassphraseFile).Split('\n')[0].TrimEnd('\r');
-        if (new ConsoleSettings().Passphrase is { } passphrase)
+        if (Environment.GetEnvironmentVariable(Variable) is { Length: > 0 } passphrase)
             return passphrase;
         var read = Context.Io.ReadSecretAsync
             ?? throw new UsageException(
-                $"{keyFile} is encrypted, and no terminal can ask for its passphrase. Give --passphrase-file, or set Pbft__Client__Passphrase."
+                $"{keyFile} is encrypted, and no terminal can ask for its passphrase. Give --passphrase-file, or set {Variable}."
             );
         Tell($"Passphrase of {keyFile}:");
         return read(Cancelled).GetAwaiter().GetResult();

@@ -15,21 +15,16 @@ internal sealed class AdminKeyOptions(CommandContext context, Command command)
     private readonly Option<string?> _signer = command.AddOption<string?>(
         "--signer",
         "program",
-        "The program that signs if the administrator's key file has only a public key. By default Pbft:Client:Signer."
+        "The program that signs if the administrator's key file has only a public key."
     );
     private readonly Option<string?> _passphraseFile = command.AddOption<string?>(
         "--passphrase-file",
         "file",
-        "A file with the passphrase of an encrypted administrator's key. By default Pbft:Client:Passphrase, or else you are asked."
+        $"A file with the passphrase of an encrypted administrator's key. By default {AdminKeyAccess.Variable} in the environment, or else you are asked."
     );
 
     public string? FileOf(ParseResult parse) => parse.GetValue(_file);
 
     public AdminKeyAccess AccessOf(ParseResult parse, CancellationToken cancelled) =>
-        new(
-            context,
-            parse.GetValue(_signer) ?? new ConsoleSettings().Signer,
-            parse.GetValue(_passphraseFile),
-            cancelled
-        );
+        new(context, parse.GetValue(_signer), parse.GetValue(_passphraseFile), cancelled);
 }

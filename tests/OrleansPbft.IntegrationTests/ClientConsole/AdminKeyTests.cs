@@ -177,14 +177,14 @@ public sealed class AdminKeyTests : IAsyncLifetime
         await ShellAsync("rm a/admin.pem; openssl pkcs8 -topk8 -in key.pem -out a/admin.pem -passout file:passphrase");
 
         // Only this class has encrypted keys, and its tests run one after the other.
-        Environment.SetEnvironmentVariable("Pbft__Client__Passphrase", Passphrase);
+        Environment.SetEnvironmentVariable("PBFT_PASSPHRASE", Passphrase);
         try
         {
             await DoneAsync(Sign);
         }
         finally
         {
-            Environment.SetEnvironmentVariable("Pbft__Client__Passphrase", null);
+            Environment.SetEnvironmentVariable("PBFT_PASSPHRASE", null);
         }
     }
 
@@ -215,6 +215,9 @@ public sealed class AdminKeyTests : IAsyncLifetime
         await DoneAsync("--config /a members propose --option LogWindow=512 --signer /signer");
         Assert.Equal(Read("0e.pem"), Read("a/admin.pem"));
 
+        var plain = await DoneAsync("--config /b members rotate admin");
+        Assert.Contains($"-> key {KeyFile.PublicKeyIn(PathOf("b/admin.next.pem"))!.Value.Fingerprint}", plain.Output);
+
         async Task ChangeAsync(string member, string command, string shown)
         {
             var line = $"--config /{member} members {command} --signer";
@@ -238,13 +241,11 @@ public sealed class AdminKeyTests : IAsyncLifetime
         foreach (var name in members[..3])
             _silos.Add(await TestSilo.StartMemberAsync(PathOf(name)));
         await File.WriteAllTextAsync(PathOf("a/appsettings.json"), $$"""{"Urls":"{{_silos[0].Address}}"}""");
-        await InEpochAsync(0);
     }
 
-    /// <summary>Waits until the cluster has begun an epoch, counted from the one in which it agreed on its program.</summary>
     private async Task<ClusterConfiguration> InEpochAsync(int epoch)
     {
-        await TestSilo.Eventually(() => Task.FromResult(ConfigurationOf("b").Epoch == epoch + 1));
+        await TestSilo.Eventually(() => Task.FromResult(ConfigurationOf("b").Epoch == epoch));
         return ConfigurationOf("b");
     }
 

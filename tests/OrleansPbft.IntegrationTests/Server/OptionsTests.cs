@@ -246,8 +246,6 @@ public sealed class OptionsTests
             ClientConsole.ConsoleSettings.EndpointKey,
             ClientConsole.ConsoleSettings.FolderKey,
             ClientConsole.ConsoleSettings.TokenKey,
-            ClientConsole.ConsoleSettings.SignerKey,
-            ClientConsole.ConsoleSettings.PassphraseKey,
             "Urls",
             EndpointSettings.ShutdownTimeoutKey,
         ];
