@@ -113,7 +113,7 @@ internal sealed class AdminKey : IDisposable
 }
 
 /// <summary>What one command needs to use an <see cref="AdminKey"/> that is not in a plain file.</summary>
-/// <remarks>Waits for the passphrase and for the signer block the thread, because the command has no other work.</remarks>
+/// <remarks>A command blocks its thread while it waits for the passphrase or the signer. It has no other work.</remarks>
 /// <param name="Signer">The program of the <see cref="OutsideSigner"/>.</param>
 internal sealed record AdminKeyAccess(
     Commands.CommandContext Context,

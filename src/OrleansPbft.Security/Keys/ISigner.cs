@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Security;
 
 /// <summary>Signs with a P-256 key, which need not be in this process.</summary>
