@@ -96,18 +96,21 @@ internal sealed class GlobalOptions(TextWriter notices)
         return AddressOf(own);
     }
 
-    /// <summary>Lets the calling command use the token in a member's folder, unless the settings have one.</summary>
+    /// <summary>
+    /// Lets the calling command use the token in a member's folder, unless the settings have one. Of several tokens it
+    /// uses none, because the silo's log must name the right operator. If the silo needs one, its refusal says so.
+    /// </summary>
     public static void UseTokenIn(string folder)
     {
         var path = Path.Combine(folder, ConfigFolder.Token);
         if (SiloHttp.Token is not null || !File.Exists(path))
             return;
-        var lines = SecretFile.ReadText(path).Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var lines = SecretFile
+            .ReadText(path)
+            .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         SiloHttp.Token = Array.FindAll(lines, static line => line[0] != '#') is [var only]
-            ? only.Split(' ')[^1]
-            : throw new UsageException(
-                $"{path} does not have exactly one token, and the silo's log must name the right operator. Put yours into the variable Pbft__Client__Token."
-            );
+            ? only.Split(' ', '\t')[^1]
+            : null;
     }
 
     /// <summary>How long a request may take.</summary>

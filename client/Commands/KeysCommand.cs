@@ -72,12 +72,14 @@ internal static class KeysCommand
         );
         var readSilo = AddSilo(command);
         var (output, cluster) = AddNewFolder(command);
-        return context.WithAction(command, parse =>
+        var adminKey = new AdminKeyOptions(context, command);
+        return context.WithAction(command, (parse, cancelled) =>
         {
             var (member, address, listen, port) = readSilo(parse);
             var file = parse.GetValue(cluster) is { } path ? ClusterFile.Load(path.FullName) : null;
             var folder = parse.GetValue(output) ?? new(member);
-            return FederationGenerator.MakeMember(folder, member, address, listen, port, file);
+            using var admin = adminKey.OpenGiven(parse, cancelled);
+            return Task.FromResult(FederationGenerator.MakeMember(folder, member, address, listen, port, file, admin));
         });
     }
 
@@ -93,9 +95,14 @@ internal static class KeysCommand
             "folder",
             "The new folder, by default the member's name."
         );
-        return context.WithAction(command, parse =>
-            FederationGenerator.MakeAdmin(parse.GetValue(output), parse.GetRequiredValue(silo))
-        );
+        var adminKey = new AdminKeyOptions(context, command);
+        return context.WithAction(command, (parse, cancelled) =>
+        {
+            using var admin = adminKey.OpenGiven(parse, cancelled);
+            return Task.FromResult(
+                FederationGenerator.MakeAdmin(parse.GetValue(output), parse.GetRequiredValue(silo), admin)
+            );
+        });
     }
 
     /// <summary>Adds the options that describe a new member's silo, and returns the function that reads them.</summary>
@@ -152,8 +159,12 @@ internal static class KeysCommand
         );
         copies.Arity = ArgumentArity.OneOrMore;
         var member = new MemberOptions(context, command);
-        return context.WithAction(command, parse =>
-            FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), member.AdminKeyOf(parse))
+        return context.WithAction(command, (parse, cancelled) =>
+            Task.FromResult(
+                FederationGenerator.Sign(parse.GetRequiredValue(copies), member.FolderOf(parse), self =>
+                    member.OpenAdminKey(parse, self, cancelled)
+                )
+            )
         );
     }
 

@@ -114,8 +114,17 @@ internal static class MembersCommand
         {
             if (parse.Has(newKey) && parse.GetValue(kind) != "identity")
                 throw new UsageException("--new-key is only for the identity key.");
-            if (parse.GetValue(kind) != "voting")
-                return await member.ProposeAsync(parse, Rotate, cancelled);
+            if (parse.GetValue(kind) == "admin")
+                return await member.ProposeAsync(parse, static (edit, _) => edit.RotateAdminKey(), cancelled);
+            if (parse.GetValue(kind) == "identity")
+            {
+                if (member.NewKeyOf(parse, newKey, "keys identity") is { } next)
+                    return await member.ProposeAsync(parse, (edit, _) => edit.RotateIdentityKey(next), cancelled);
+                using var fresh = KeyPair.Create();
+                var file = Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey);
+                return await member.ProposeAsync(parse, (edit, _) => edit.RotateIdentityKey(file, fresh), cancelled);
+            }
+
             var silo = member.SiloOf(parse);
             var key = await member.RenewVotingKeyAsync(
                 parse,
@@ -145,19 +154,6 @@ internal static class MembersCommand
                 new { votingKey = key }
             );
         });
-
-        void Rotate(ConfigurationEdit edit, ParseResult parse)
-        {
-            if (parse.GetValue(kind) == "admin")
-                edit.Rotate(Setting.AdminKeyOf(edit.Proposer.Name), member.AdminKeyOf(parse));
-            else if (member.NewKeyOf(parse, newKey, "keys identity") is { } next)
-                edit.Rotate(Setting.IdentityKeyOf(edit.Proposer.Name), next);
-            else
-                edit.Rotate(
-                    Setting.IdentityKeyOf(edit.Proposer.Name),
-                    Path.Combine(member.FolderOf(parse), ConfigFolder.IdentityKey)
-                );
-        }
     }
 
     private static Command CreateDeclareLost(CommandContext context)
@@ -191,7 +187,14 @@ internal static class MembersCommand
                 "Your member's journal can never vote again after this. A silo that does not answer may still have it, so check on its server that it is lost.",
                 cancelled
             );
-            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled);
+            using var created = KeyPair.Create();
+            var key = await member.RenewVotingKeyAsync(parse, CreateAsync, cancelled, () =>
+            {
+                if (storage is null)
+                    return;
+                MemberDirectory.RequireEmpty(storage); // a second attempt may have succeeded while the signer waited
+                MemberDirectory.Create(storage, created);
+            });
             return CommandOutput.Done(
                 [
                     $"The voting key is {key} from the next epoch on, which begins now. The old journal can never vote again.",
@@ -205,11 +208,7 @@ internal static class MembersCommand
             async Task<ProvenKey> CreateAsync(Member self)
             {
                 await RequireStoppedAsync(context.Options.TargetOf(parse), self.Name, cancelled);
-                if (given is not null)
-                    return new($"{given.Key}", given.Signature);
-                using var created = KeyPair.Create();
-                MemberDirectory.Create(storage!, created);
-                return ProvenKey.Of(self.Name, created);
+                return given is null ? ProvenKey.Of(self.Name, created) : new($"{given.Key}", given.Signature);
             }
         });
     }

@@ -70,6 +70,7 @@ internal static class FederationGenerator
     /// <param name="cluster">
     /// The cluster that the member will join; null if the member is a founder of a new cluster.
     /// </param>
+    /// <param name="admin">The administrator's key, of which the folder gets the public key; null to make one.</param>
     /// <exception cref="IOException">The folder is not empty, or cannot be written.</exception>
     public static CommandOutput MakeMember(
         DirectoryInfo folder,
@@ -77,13 +78,14 @@ internal static class FederationGenerator
         ReplicaAddress address,
         int? listenPort,
         int httpPort,
-        ClusterFile? cluster
+        ClusterFile? cluster,
+        AdminKey? admin
     )
     {
         KeyFolder.RequireEmpty(folder);
         if (cluster?.Current.Find(name) is not null)
             throw new UsageException($"The cluster has a member {name} already. Choose another name.");
-        using var keys = new NewMemberKeys(name, address) { ListenPort = listenPort };
+        using var keys = new NewMemberKeys(name, address, admin?.ForPossession(name)) { ListenPort = listenPort };
         keys.Save(folder.FullName, httpPort);
         if (cluster is not null)
             KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Cluster), cluster.ToJson());
@@ -92,17 +94,18 @@ internal static class FederationGenerator
 
     /// <summary>Creates the folder of a member's administrator, who has none of the silo's private keys.</summary>
     /// <param name="output">The new folder; null for one with the member's name.</param>
+    /// <param name="admin">The administrator's key, of which the folder gets the public key; null to make one.</param>
     /// <inheritdoc cref="MakeMember" path="/exception"/>
-    public static CommandOutput MakeAdmin(DirectoryInfo? output, FileInfo silo)
+    public static CommandOutput MakeAdmin(DirectoryInfo? output, FileInfo silo, AdminKey? admin)
     {
-        using var admin = KeyPair.Create();
-        using var client = KeyPair.Create();
-        var file = MemberFile.Load(silo.FullName, admin);
+        var file = MemberFile.Load(silo.FullName, isOfSilo: true);
         var folder = output ?? new(Commands.KeysCommand.RequireName(file.Name));
         KeyFolder.RequireEmpty(folder);
+        using var made = admin is null ? KeyPair.Create() : null;
+        using var client = KeyPair.Create();
+        file = file.WithAdmin(admin?.ForPossession(file.Name) ?? made!);
         WriteClient(folder.FullName, client, cluster: null);
-        KeyFile.Save(Path.Combine(folder.FullName, ConfigFolder.AdminKey), admin);
-        KeyFolder.WritePublic(Path.Combine(folder.FullName, ConfigFolder.Member), file.ToJson());
+        KeyFolder.WriteAdmin(folder.FullName, file, made);
         silo.CopyTo(Path.Combine(folder.FullName, ConfigFolder.Silo));
         return DescribeNew(folder, file.ToMember(), cluster: null)
             .WithLine(
@@ -141,7 +144,7 @@ internal static class FederationGenerator
     /// The document does not list this member with the address and keys in the member's own file, or a key lacks its
     /// proof.
     /// </exception>
-    public static CommandOutput Sign(FileInfo[] copies, string folder, string adminKey)
+    public static CommandOutput Sign(FileInfo[] copies, string folder, Func<Member, AdminKey> openAdminKey)
     {
         var own = MemberFile.Load(Path.Combine(folder, ConfigFolder.Member));
         var file = ClusterFile.Load(copies[0].FullName, allowsUnsigned: true);
@@ -171,8 +174,9 @@ internal static class FederationGenerator
             // This founder has computed an import or a recovery itself, from keys that were proven then.
             if (file.Founding.Recovered == default)
                 ClientClaim.RequireProofs(ClientClaim.In(file.Founding), file.ClientProofs);
-            using var admin = KeyFile.Load(adminKey);
-            file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(admin));
+            using var admin = openAdminKey(own.ToMember());
+            var signer = admin.For(["the founding document", .. KeyDescription.LinesOf(file)]);
+            file = file.WithSignature(own.Name, SigningInput.Founding(file.Founding).Sign(signer));
         }
 
         // Install before saving, so that no signature is written if the installation is refused.

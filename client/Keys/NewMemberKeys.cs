@@ -14,14 +14,16 @@ internal sealed class NewMemberKeys : IDisposable
     private readonly KeyPair _identity = KeyPair.Create();
     private readonly KeyPair _voting = KeyPair.Create();
     private readonly KeyPair _client = KeyPair.Create();
+    private readonly ISigner? _given;
     private readonly ReplicaAddress _address;
     private KeyPair? _admin;
 
-    public NewMemberKeys(string name, ReplicaAddress address) =>
-        (_address, Silo) = (address, MemberFile.OfSilo(name, address, _identity, _voting, _client));
+    /// <param name="admin">An administrator's key that is kept elsewhere; null to make one.</param>
+    public NewMemberKeys(string name, ReplicaAddress address, ISigner? admin = null) =>
+        (_address, _given, Silo) = (address, admin, MemberFile.OfSilo(name, address, _identity, _voting, _client));
 
-    /// <summary>The administrator's key. It is made on first use, so never on a server.</summary>
-    public KeyPair Admin => _admin ??= KeyPair.Create();
+    /// <summary>The administrator's key. If none was given, it is made on first use, so never on a server.</summary>
+    public ISigner Admin => _given ?? (_admin ??= KeyPair.Create());
 
     public PublicKey IdentityKey => _identity.PublicKey;
 
@@ -39,9 +41,9 @@ internal sealed class NewMemberKeys : IDisposable
     /// <summary>Makes one folder with all keys of the member.</summary>
     public void Save(string folder, int httpPort)
     {
+        var file = File; // a signer may fail, so it signs before anything is written
         SaveSilo(folder, httpPort);
-        KeyFile.Save(Path.Combine(folder, ConfigFolder.AdminKey), Admin);
-        KeyFolder.WritePublic(Path.Combine(folder, ConfigFolder.Member), File.ToJson());
+        KeyFolder.WriteAdmin(folder, file, _admin);
     }
 
     /// <summary>Makes a folder with the silo's keys and settings.</summary>
@@ -99,6 +101,19 @@ internal static class KeyFolder
             return;
         PrivateFiles.CreateDirectory(folder);
         WritePublic(Path.Combine(folder, ".gitignore"), "# Here are private keys.\n*\n");
+    }
+
+    /// <summary>Writes the member's public file, and the file of its administrator's key.</summary>
+    /// <param name="made">The new private key; null if that is kept elsewhere, and the file gets the public key.</param>
+    public static void WriteAdmin(string folder, MemberFile file, KeyPair? made)
+    {
+        var path = Path.Combine(folder, ConfigFolder.AdminKey);
+        using var key = file.ToMember().AdminKey.TryImport()!;
+        if (made is null)
+            WritePublic(path, key.ExportSubjectPublicKeyInfoPem() + "\n");
+        else
+            KeyFile.Save(path, made);
+        WritePublic(Path.Combine(folder, ConfigFolder.Member), file.ToJson());
     }
 
     public static void WritePublic(string path, string text)

@@ -95,7 +95,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         }
 
         var file = Try(ConfigFolder.Cluster, ClusterFile.LoadOwn);
-        var member = Try(ConfigFolder.Member, MemberFile.Load)?.ToMember();
+        var member = Try(ConfigFolder.Member, static path => MemberFile.Load(path))?.ToMember();
         var wanted = member is null ? null : file?.Current.Find(member.Name)?.IdentityKey;
         var identity = Try(ConfigFolder.IdentityKey, key => Credentials.Load(key, wanted));
         var clientKeys = Try(ConfigFolder.ClientKey, KeyFile.Load);

@@ -1,3 +1,5 @@
+using OrleansPbft.Security;
+
 namespace OrleansPbft.Services;
 
 /// <summary>
@@ -20,7 +22,7 @@ internal readonly record struct ClientClaim(string Holder, ClientId Client)
             )
             .Concat(configuration.Clients.Select(static client => new ClientClaim(client.Name, client.Key.ClientId)));
 
-    public static SignedName Prove(string holder, KeyPair key) =>
+    public static SignedName Prove(string holder, ISigner key) =>
         new(holder, key.PublicKey, SigningInput.Possession(holder).Sign(key));
 
     /// <summary>Verifies at most one signature for each claim.</summary>

@@ -35,7 +35,7 @@ internal sealed record MemberFile(
     public static MemberFile Of(
         string name,
         ReplicaAddress address,
-        KeyPair admin,
+        ISigner admin,
         KeyPair identity,
         KeyPair voting,
         KeyPair client
@@ -51,16 +51,13 @@ internal sealed record MemberFile(
     ) => new(name, $"{address}", "", $"{identity}", $"{voting}", $"{client}", Prove(name, identity, voting, client));
 
     /// <summary>Proves that a member holds these keys.</summary>
-    public static Dictionary<string, byte[]> Prove(string member, params KeyPair[] keys) =>
+    public static Dictionary<string, byte[]> Prove(string member, params ISigner[] keys) =>
         keys.ToDictionary(static key => key.PublicKey.Fingerprint, SigningInput.Possession(member).Sign);
 
     /// <summary>Reads and verifies a file.</summary>
     /// <exception cref="InvalidDataException">The file is not valid. The message names it and says why.</exception>
-    public static MemberFile Load(string path) => Load(path, admin: null);
-
-    /// <inheritdoc cref="Load(string)"/>
-    /// <param name="admin">The key that completes the file of a silo; null for the file of a member.</param>
-    public static MemberFile Load(string path, KeyPair? admin)
+    /// <param name="isOfSilo">True for a file of <see cref="OfSilo"/>, which has no administrator's key yet.</param>
+    public static MemberFile Load(string path, bool isOfSilo = false)
     {
         try
         {
@@ -74,40 +71,32 @@ internal sealed record MemberFile(
                 throw new InvalidDataException(FormatVersions.DescribeOther("It", version, CurrentVersion));
             var file = JsonSerializer.Deserialize(json, EpochJson.Default.MemberFile)
                 ?? throw new JsonException("It is null.");
-            if (file.AdminKey is "")
-                file = file.WithAdmin(
-                    admin
-                        ?? throw new InvalidDataException(
-                            "It lacks the administrator's key. Run 'pbft keys admin' with it."
-                        )
-                );
-            else if (admin is not null)
+            if (file.AdminKey is "" != isOfSilo)
                 throw new InvalidDataException(
-                    $"It has an administrator's key already. Give the {ConfigFolder.Silo} of 'pbft keys silo'."
+                    isOfSilo
+                        ? $"It has an administrator's key already. Give the {ConfigFolder.Silo} of 'pbft keys silo'."
+                        : "It lacks the administrator's key. Run 'pbft keys admin' with it."
                 );
-            _ = (file.ToMember(), file.ToClient());
+            _ = (file.ToMember(isOfSilo ? default : file.Proven(file.AdminKey)), file.ToClient());
             return file;
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidDataException)
         {
             throw new InvalidDataException(
-                $"{path} is not a {(admin is null ? "member" : "silo")}'s file: {wrong.Message}",
+                $"{path} is not a {(isOfSilo ? "silo" : "member")}'s file: {wrong.Message}",
                 wrong
             );
         }
     }
 
-    public MemberFile WithAdmin(KeyPair admin) =>
+    public MemberFile WithAdmin(ISigner admin) =>
         this with
         {
-            AdminKey = $"{admin}",
+            AdminKey = $"{admin.PublicKey}",
             Proofs = Prove(Name, admin).UnionBy(Proofs, static proof => proof.Key).ToDictionary(),
         };
 
-    public Member ToMember() =>
-        ReplicaAddress.TryParse(Address, out var address)
-            ? new(Name, address, Proven(AdminKey), Proven(IdentityKey), Proven(VotingKey))
-            : throw new InvalidDataException("The address must be host:port, such as example.org:7000.");
+    public Member ToMember() => ToMember(Proven(AdminKey));
 
     public ListedClient ToClient() => new(Proven(ClientKey), Name);
 
@@ -119,6 +108,11 @@ internal sealed record MemberFile(
     }
 
     public string ToJson() => EpochJson.Indent(this, EpochJson.Default.MemberFile);
+
+    private Member ToMember(PublicKey admin) =>
+        ReplicaAddress.TryParse(Address, out var address)
+            ? new(Name, address, admin, Proven(IdentityKey), Proven(VotingKey))
+            : throw new InvalidDataException("The address must be host:port, such as example.org:7000.");
 
     private PublicKey Proven(string text) =>
         PublicKey.TryParse(text, out var key)

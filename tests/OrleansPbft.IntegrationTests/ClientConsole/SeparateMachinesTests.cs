@@ -53,13 +53,28 @@ public sealed class SeparateMachinesTests : IAsyncLifetime
         AssertKeysAreApart();
     }
 
+    [Theory]
+    [InlineData("secret\n", "secret")]
+    [InlineData("# operators\r\nada\tsecret\r\n\r\n", "secret")]
+    [InlineData("ada secret\nbob other\n", null)]
+    [InlineData("", null)]
+    public void The_console_uses_the_token_of_a_folder_that_has_only_one(string text, string? expected)
+    {
+        using (var file = Security.PrivateFiles.Create(PathOf("a/token")))
+            file.Write(System.Text.Encoding.UTF8.GetBytes(text));
+
+        Commands.GlobalOptions.UseTokenIn(PathOf("a"));
+
+        Assert.Equal(expected, Client.SiloHttp.Token);
+    }
+
     [Fact]
     [Trait("Category", "Long")]
     public async Task A_member_is_run_and_recovered_without_a_key_of_its_silo_at_the_administrator()
     {
         await FoundAsync();
 
-        await RefusedAsync("token", $"{ThroughSilo} keys allow /a");
+        await RefusedAsync("Pbft__Client__Token", $"{ThroughSilo} keys allow /a");
         File.Copy(PathOf("a-server/token"), PathOf("a/token"));
         await DoneAsync($"{ThroughSilo} keys allow /a admin");
         await DoneAsync("--config /a put deed a");
@@ -124,7 +139,7 @@ public sealed class SeparateMachinesTests : IAsyncLifetime
         foreach (var name in founders.Concat(founders))
             await DoneAsync($"keys sign /doc.json --folder /{name}");
         using (var token = Security.PrivateFiles.Create(PathOf("a-server/token")))
-            token.Write("0123456789abcdef01234567\n"u8);
+            token.Write("ada 0123456789abcdef01234567\n"u8);
         foreach (var name in founders)
         {
             File.Copy(PathOf($"{name}/cluster.json"), PathOf($"{name}-server/cluster.json"));
