@@ -147,7 +147,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         // differs between silos during an upgrade.
         if (request is { Grain: "", Call: nameof(GrainCall.Describe) })
             throw new OperationRejectedException(
-                "The replicas did not agree in time on which grains there are. Try again."
+                "The replicas did not agree in time on which grains there are. That needs answers from a quorum, which this machine may not reach although the cluster works. Try again, or run 'pbft doctor'."
             );
 
         if (request.Id is not null)
