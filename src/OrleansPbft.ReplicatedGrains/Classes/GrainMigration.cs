@@ -23,6 +23,8 @@ internal sealed class GrainMigration
 
     public string Name => Method.Name;
 
+    public IReadOnlyList<MigrationParameter> Parameters => _parameters;
+
     /// <summary>Lists the migrations of a class and its base classes, sorted by number.</summary>
     public static GrainMigration[] AllOf(GrainClass grain) =>
         [

@@ -51,6 +51,13 @@ internal sealed class MigrationParameter
     /// <inheritdoc cref="GrainMigration.Reads"/>
     public bool Reads(Type? owner, string key) => owner == _owner?.Type && key == (_key ?? _state);
 
+    /// <summary>True if the parameter's type, or a type in it, has a member with this key and this name.</summary>
+    public bool HasMember(string key, string name) =>
+        Codecs
+            .Walk(Name, _codec)
+            .SelectMany(static part => MemberSet.Of(part.Codec)?.Members ?? [])
+            .Any(member => member.Declared == name && (member.StoredName == key || member.Name == key));
+
     public string? FindProblem() =>
         _field is null && _state is null ? $"needs [FromField] or [FromState] on its parameter {Name}."
         : _field is null && !_grain.RetiredStates.Contains(_state)
@@ -86,7 +93,7 @@ internal sealed class MigrationParameter
 
         // The grain was last written before the member existed, or while it had another key.
         var retired = new SchemaStore(transaction.State, transaction.Classes).FindRetired(_grain, _owner!.Type, _key!);
-        foreach (var former in retired?.Children.Prepend(retired) ?? [])
+        foreach (var former in retired?.All(SchemaKind.Was).Prepend(retired) ?? [])
         {
             if (members.Find(former.Key) is { } older)
                 return older;

@@ -39,7 +39,7 @@ internal static class SchemaFile
         return problems is ""
             ? string.Join('\n', comparisons.Select(static found => $"{found.Schema}").Prepend(Header))
             : throw new InvalidDataException(
-                $"{problems}To convert stored data, see 'pbft docs migrations'. If no cluster has stored such data, or a grain type is meant to go, delete that grain's lines from the schema file."
+                $"{problems}If the file describes code that was never deployed, restore its deployed version. To convert stored data, see 'pbft docs migrations'. If no cluster has stored such data, or a grain type is meant to go, delete that grain's lines from the schema file."
             );
     }
 

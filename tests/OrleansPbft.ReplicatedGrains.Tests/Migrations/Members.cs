@@ -304,6 +304,39 @@ internal static class Members
         private void Weigh([FromField(0)] List<string> page) => _chars += page.Sum(static text => text.Length);
     }
 
+    // The next three follow Purged.
+    [Retired(0), Retired("_name"), Retired(1), RetiredState("payments")]
+    public sealed class ReadsPurgedByName : Member
+    {
+        private string _label = "";
+
+        protected override string Text => _label;
+
+        [Migration(1)]
+        private void Label([FromField("_name")] string name = "") => _label = name;
+    }
+
+    [Retired(0), Retired(1), RetiredState("payments")]
+    public sealed class ReadsPurgedEntries : Member
+    {
+        private string _notes = "";
+
+        protected override string Text => _notes;
+
+        [Migration(1)]
+        private void Collect([FromState("payments")] List<Payment> page) =>
+            _notes += string.Concat(page.Select(static payment => payment.Note));
+    }
+
+    [Retired(0), RetiredState("payments")]
+    public sealed class WithoutPayments : Member
+    {
+        [Id(1)]
+        private readonly List<int> _visits = [];
+
+        protected override string Text => $"{_visits.Count}";
+    }
+
     public sealed class ReadsLiveField : Member
     {
         private string _name = "";

@@ -255,6 +255,39 @@ public sealed class MigrationTests
         );
     }
 
+    [Theory]
+    [InlineData(typeof(ReadsPurgedByName), "name")]
+    [InlineData(typeof(ReadsPurgedEntries), "note")]
+    public async Task A_migration_cannot_read_a_purged_member_by_its_name_or_inside_another_value(
+        Type version,
+        string member
+    )
+    {
+        var purged = Upgrade<Purged>(await StoreAsync("ada"));
+        purged.RunReminders();
+
+        var refusal = Assert.Throws<InvalidDataException>(() =>
+            new ReplicatedGrainTester(version, typeof(Till)).Import(purged.Export(), "*")
+        );
+
+        Assert.Contains(
+            $"reads '{member}', which an earlier version has retired",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_collection_whose_entries_retire_a_member_can_return()
+    {
+        var old = await StoreAsync("ada");
+        await Member(old, 0).Join("ada", 3);
+
+        var tester = Upgrade<Purged>(Upgrade<WithoutPayments>(Upgrade<Purged>(old)));
+
+        Assert.Equal("3 3", await Member(tester, 0).Describe());
+    }
+
     [Fact]
     public async Task A_migration_cannot_query_an_index_of_its_own_class()
     {
@@ -278,6 +311,7 @@ public sealed class MigrationTests
 
         while ((await StatusAsync(tester)).IsScanning)
             tester.PollOnce();
+        Assert.True(new MigrationStore(tester.Values, new(typeof(Paged))).IsMigrating); // so indexes still wait
         var other = await Member(tester, 1).Describe();
         await Assert.ThrowsAsync<PbftMigrationPendingException>(Member(tester, 0).Describe);
         tester.RunReminders();

@@ -52,16 +52,18 @@ internal sealed record MigrationScan(
         var (next, entry, scanned) = RunSlice(transaction, store, [.. keys.Take(MaxGrains + 1)]);
 
         progress = store.Progress;
-        if (progress.IsScanning)
+        // Indexes and projections also wait for the second pass, which finishes the large grains.
+        var isMigrating = progress.IsMigrating && (next is not null || progress is { IsScanning: true, Failed: > 0 });
+        if (progress.IsScanning || progress.IsMigrating)
             store.Save(
                 progress with
                 {
-                    IsScanning = next is not null,
-                    IsMigrating = progress.IsMigrating && next is not null,
-                    Scanned = progress.Scanned + scanned,
+                    IsScanning = progress.IsScanning && next is not null,
+                    IsMigrating = isMigrating,
+                    Scanned = progress.Scanned + (progress.IsScanning ? scanned : 0),
                 }
             );
-        if (next is null && progress is { IsMigrating: true, Failed: > 0 })
+        if (!isMigrating && progress is { IsMigrating: true, Failed: > 0 })
             store.Invalidate(transaction.Call!);
         if (next is null && grain.Version > 0)
             new HeldWork(state).Wake(transaction.Ordered);

@@ -105,7 +105,11 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
         var fresh = string.Create(CultureInfo.InvariantCulture, $"{FailurePrefix}{state.Revision + 1}/");
         // Only the code has changed, so only the failures are worth another attempt.
         if (stored is not null && stored.Target with { Code = Target.Code } == Target)
-            return stored with { Target = Target, Scan = stored.IsScanning ? stored.Scan : fresh };
+            return stored with
+            {
+                Target = Target,
+                Scan = stored.IsScanning || stored.IsMigrating ? stored.Scan : fresh,
+            };
         var isScanning = IsNeeded && state.Keys($"{grain.Name}/").Any();
         return new(
             Target,
@@ -140,7 +144,7 @@ internal sealed record MigrationTarget(int Version, string Retirements, string C
 /// <param name="Scan">The <see cref="GrainScan.Prefix"/> of the scan that counts.</param>
 /// <param name="Failures">The prefix of the rows of failed grains. No class has had it, because deleted rows may still be hidden.</param>
 /// <param name="IsScanning">True until the scan has visited each grain. Its later passes visit only the failed ones.</param>
-/// <param name="IsMigrating">Like <paramref name="IsScanning"/>, but false for a scan that only purges.</param>
+/// <param name="IsMigrating">True until each grain is migrated or has failed in the second pass too. False for a scan that only purges.</param>
 internal sealed record MigrationProgress(
     MigrationTarget Target,
     string Scan,

@@ -17,7 +17,17 @@ internal sealed partial class SchemaComparison
     /// <summary>Digests the type of a member, a state or a collection, with all the definitions that it leads to.</summary>
     private static string ShapeOf(SchemaLine schema, SchemaLine line)
     {
-        var text = schema.PrintWithTypes(new(line.Kind, "") { Type = line.Type, TupleNames = line.TupleNames });
+        // What those types retire is left out, because a returning type records that anew.
+        var text = string.Concat(
+            from type in schema.WithTypes(new(line.Kind, "") { Type = line.Type, TupleNames = line.TupleNames })
+            select new SchemaLine(type.Kind, type.Key)
+            {
+                Type = type.Type,
+                TupleNames = type.TupleNames,
+                Bases = type.Bases,
+                Children = type.Children.FindAll(static child => child.Kind != SchemaKind.Retired),
+            }
+        );
         return Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
     }
 
@@ -96,9 +106,16 @@ internal sealed partial class SchemaComparison
             Default = old.Default,
             Number = wasRetired ? old.Number : now.Number,
             Shape = wasRetired ? old.Shape : ShapeOf(_recorded, old),
-            Children = [.. old.Children],
+            Children = [.. old.Children, .. wasRetired ? [] : PurgedBelow(old)],
         };
     }
+
+    /// <summary>Lists the members that the types of a member or a state have retired before, and that its values may lack.</summary>
+    private IEnumerable<SchemaLine> PurgedBelow(SchemaLine old) =>
+        from type in _recorded.WithTypes(old)
+        from retired in type.All(SchemaKind.Retired)
+        where retired.Shape is not null
+        select new SchemaLine(retired.Kind, retired.Key) { Name = retired.Name, Number = retired.Number };
 
     /// <summary>A purged value looks like one that was never stored, so a later migration would get a default in its place.</summary>
     private void RefuseReadsOfPurged(Place grain)
@@ -106,14 +123,28 @@ internal sealed partial class SchemaComparison
         var late =
             from owner in Schema.All(SchemaKind.Class).Prepend(Schema)
             from retired in owner.All(SchemaKind.Retired)
-            let last = int.TryParse(retired.Number, CultureInfo.InvariantCulture, out var number) ? number : 0
             from migration in _grain.Migrations
-            where migration.Number > last && migration.Reads(owner.Source as Type, retired.Key)
-            select (migration, owner == Schema ? retired.Key : retired.Name);
-        foreach (var (migration, name) in late)
+            from parameter in migration.Parameters
+            where KeysOf(owner, retired).Any(key => parameter.Reads(owner.Source as Type, key))
+            from purged in retired
+                .All(SchemaKind.Retired)
+                .Where(below => parameter.HasMember(below.Key, below.Name))
+                .Prepend(retired)
+            let last = int.TryParse(purged.Number, CultureInfo.InvariantCulture, out var number) ? number : 0
+            where migration.Number > last
+            select (migration, owner == Schema && purged == retired ? purged.Key : purged.Name);
+        foreach (var (migration, name) in late.Distinct())
             Conflict(
                 grain.Step($"'s migration {migration.Number} ({migration.Name})"),
                 $"reads '{name}', which an earlier version has retired, so its values may be deleted. Compute the new values from those that the grains still have."
             );
+
+        // As in SchemaStore.FindRetired, a member is also found by its name, unless another one was stored under that.
+        IEnumerable<string> KeysOf(SchemaLine owner, SchemaLine retired) =>
+            retired
+                .All(SchemaKind.Was)
+                .Select(static was => was.Key)
+                .Append(retired.Key)
+                .Concat(owner != Schema && owner.Find(retired.Kind, retired.Name)?.Shape is null ? [retired.Name] : []);
     }
 }
