@@ -270,7 +270,7 @@ internal static class RecoverCommand
             .ToHashSet();
         if (Array.Find(founders, founder => founder.ToMember().Keys.Any(used.Contains)) is { } stale)
             throw new UsageException(
-                $"{stale.Name} has keys of the old cluster. Each founder makes new keys, in new folders."
+                $"{stale.Name} has keys of the old cluster. Each founder makes new keys in new folders, also a new administrator's key."
             );
         ListedClient[] staying =
         [

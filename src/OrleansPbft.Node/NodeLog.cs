@@ -74,6 +74,9 @@ internal static partial class NodeLog
     )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
 
+    [LoggerMessage(1318, LogLevel.Information, "The proposal {Proposal} is approved by {Approvals}: {Changes}")]
+    public static partial void ProposalApproved(this ILogger log, string proposal, string approvals, string changes);
+
     [LoggerMessage(1306, LogLevel.Warning, "This silo is not ready for the proposal {Proposal}. {Reason}")]
     public static partial void NotReady(this ILogger log, string proposal, string reason);
 

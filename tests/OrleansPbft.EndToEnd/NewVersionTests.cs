@@ -133,6 +133,10 @@ public sealed class NewVersionTests(NewVersionTests.Builds builds) : IClassFixtu
         for (var member = 0; member < 4; member++)
         {
             await federation[member].ExitAsync();
+            Assert.Contains(
+                $"The proposal {id} is approved by replica-0, replica-1, replica-2: ",
+                federation[member].Output
+            );
             await federation.KillAsync(member);
         }
 

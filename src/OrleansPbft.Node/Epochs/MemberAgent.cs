@@ -13,6 +13,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, NodeScheduler scheduler)
 {
+    private const int MaxLoggedChanges = 20;
+
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
@@ -97,7 +99,10 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
         {
             if (epochs.Replica?.Gauges.State != nameof(ReplicaCondition.Normal))
                 return;
-            if (Array.FindAll(Proposals, AwaitsThisSilo) is [_, ..] waiting)
+            var proposals = Proposals;
+            foreach (var proposal in proposals)
+                LogApprovals(current, proposal);
+            if (Array.FindAll(proposals, AwaitsThisSilo) is [_, ..] waiting)
                 await ConfirmReadyAsync(current, waiting);
             else
                 _idle = epochs.WaitForChangeAsync();
@@ -113,6 +118,18 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
             await ConfirmReadyAsync(current, runnable);
             await scheduler.Delay(RetryDelay);
         }
+    }
+
+    /// <summary>Administrators sign on their own machines, so no token and no request of theirs is in this silo's log.</summary>
+    private void LogApprovals(ClusterConfiguration current, ConfigurationProposal proposal)
+    {
+        var approvals = string.Join(", ", proposal.Approvals);
+        if (IsNewMessage($"approvals of {ConfigurationProposal.ProposerOf(proposal.Id)}", $"{proposal.Id} {approvals}"))
+            host.Log.ProposalApproved(
+                proposal.Id,
+                approvals,
+                string.Join("; ", proposal.Changes.Describe(current.Settings).Take(MaxLoggedChanges))
+            );
     }
 
     private bool AwaitsThisSilo(ConfigurationProposal proposal) =>
