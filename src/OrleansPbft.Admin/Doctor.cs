@@ -137,7 +137,7 @@ internal static class Doctor
         }
 
         if (health.IsAheadOfQuorum)
-            yield return new("history", replica, health.Detail, HistoryRemedy);
+            yield return new("history", replica, $"Replica {replica} says: {health.Detail}", HistoryRemedy);
         // Compare the agreed time with the median of all replicas' clocks, because the agreed time would also seem to
         // be ahead if only this replica's clock were behind.
         var ahead = health.AgreedTimeOffsetSeconds + health.ClockOffsetSeconds;

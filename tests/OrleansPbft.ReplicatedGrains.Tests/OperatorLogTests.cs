@@ -81,13 +81,29 @@ public sealed class OperatorLogTests : IDisposable
     }
 
     [Fact]
-    public async Task Reads_that_are_too_many_or_too_long_to_count_are_logged_each_time()
+    public async Task A_token_that_floods_the_log_waits_and_delays_no_other_token()
     {
-        var tooLong = $"GET /{new string('a', OperatorLog.MaxCounted)}";
+        var flood = Enumerable
+            .Range(0, 4 * OperatorLog.CharsPerSecond / OperatorLog.MaxCounted)
+            .Select(i => SendAsync(Request(Ada, $"GET /{i}{new string('a', 7000)}")))
+            .ToArray();
+        var backup = SendAsync(Request(Ada, "POST /v1/backup"));
+        await SendAsync(Request(Bob, "GET /a"));
+        var (early, hadWaited) = (TakeLines(), !backup.IsCompleted);
+
+        _time.Advance(TimeSpan.FromMinutes(1));
+        await Task.WhenAll([backup, .. flood]);
+
+        Assert.True(hadWaited);
+        Assert.InRange(early.Sum(static line => line.Length), 1, 2 * OperatorLog.CharsPerSecond);
+        Assert.Contains("Request 7 of ada from 192.0.2.1: POST /v1/backup", TakeLines());
+    }
+
+    [Fact]
+    public async Task Reads_that_are_too_many_to_count_are_logged_each_time()
+    {
         string[] reads =
         [
-            tooLong,
-            tooLong,
             .. Enumerable.Range(0, OperatorLog.MaxCounted).Select(static i => $"GET /{i}"),
             "GET /a",
             "GET /a",
@@ -204,7 +220,6 @@ public sealed class OperatorLogTests : IDisposable
     [InlineData($"ada {Ada}\nbob {Application}", "must differ")]
     [InlineData($"ada {Ada}\nbob", "16 to 256")]
     [InlineData($"{Ada} {Bob}", "name first")]
-    [InlineData($"#ada {Ada}", "16 to 256")]
     [InlineData(" ", "16 to 256")]
     public void Unsafe_lists_of_tokens_are_refused(string tokens, string expected)
     {

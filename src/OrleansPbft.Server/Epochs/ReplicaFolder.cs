@@ -229,13 +229,12 @@ internal sealed class ReplicaFolder : IMemberFolder
         static string Text(int value) => value.ToString(CultureInfo.InvariantCulture);
     }
 
-    /// <summary>
-    /// Reads a token of the HTTP API; null if the file does not exist. An empty file is an error, because it would
-    /// silently leave the API without a token.
-    /// </summary>
+    /// <summary>Reads tokens of the HTTP API; null if the file does not exist.</summary>
+    /// <remarks>Without tokens every local user is an operator. So an empty file of operators becomes a comment, which admits nobody.</remarks>
     private static string? LoadToken(string path) =>
         !System.IO.File.Exists(path) ? null
         : SecretFile.ReadText(path).Trim() is { Length: > 0 } token ? token
+        : System.IO.Path.GetFileName(path) == ConfigFolder.Token ? "#"
         : throw new InvalidDataException($"{path} is empty. Delete it, or put a token there: openssl rand -hex 24");
 
     private sealed record Credentials(KeyPair Key, string? NotErased)

@@ -44,7 +44,11 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
 
         foreach (var address in servers.OfType<MonitoringServer>().Single().Urls)
             lines.Add($"  monitoring   {address}{MonitoringServer.MetricsPath}  {ProbesAt(address)}");
-        if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
+        if (settings.Http.Token.Length == 0 && self is not null)
+            lines.Add(
+                "  access       to the HTTP API for every user of this machine, and only from this machine, because there is no token"
+            );
+        else if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
             lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
 
         // The console connects to port 5080 by default, so that port needs no --endpoint option.

@@ -13,8 +13,15 @@ namespace OrleansPbft.Server;
 internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<OperatorLog> log)
     : PeriodicService(TimeSpan.FromMinutes(10), time)
 {
-    /// <summary>Limits the number and the length of counted reads. Other reads are logged each time.</summary>
+    /// <summary>Limits the number of counted reads, and the length of a logged URL. Further reads are logged each time.</summary>
     internal const int MaxCounted = 1024;
+
+    /// <summary>How fast one token may add to the log, after a burst of <see cref="Burst"/>. A log that overflows drops entries.</summary>
+    internal const int CharsPerSecond = 256 << 10;
+
+    private const int CharsPerEntry = 150; // beside the request
+
+    private static readonly TimeSpan Burst = TimeSpan.FromSeconds(2);
 
     private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
 
@@ -35,13 +42,17 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     public async Task ServeAsync(HttpContext context, RequestDelegate next, bool mayChange)
     {
         var (request, token) = (context.Request, Caller.Of(context).Token);
-        var isPolled = !mayChange && context.GetEndpoint()?.Metadata.Contains(Polled) == true;
+        var isPolled = context.GetEndpoint() is not { } endpoint || (!mayChange && endpoint.Metadata.Contains(Polled));
         var user = request.Headers.TryGetValue(AspNetCore.InputGuard.UserHeader, out var named) ? $" for {named}" : "";
         var what = Redact(isPolled ? RouteOf(context) : $"{request.Method} {request.GetEncodedPathAndQuery()}{user}");
         var (who, origin) = (token?.Name ?? "(no token)", OriginOf(context));
+        what = what[..Math.Min(what.Length, MaxCounted)];
+        await using var withdrawal = (token?.Withdrawal.Token ?? default).Register(context.Abort);
+        // Wait before counting, so that a request which gives up meanwhile cannot hide its repetitions.
+        if (token is not null)
+            await PaceAsync(token, (mayChange ? 2 : 1) * (CharsPerEntry + what.Length), context.RequestAborted);
         if (mayChange || !TryCount((who, origin, what)))
             log.OperatorRequested(context.TraceIdentifier, who, origin, what);
-        await using var withdrawal = (token?.Withdrawal.Token ?? default).Register(context.Abort);
         try
         {
             await next(context);
@@ -105,13 +116,28 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         return IPEndPoint.TryParse(claim, out var client) ? $"{peer} (forwarded for {client.Address})" : $"{peer}";
     }
 
+    /// <summary>Delays a token's request until the log has room for it, so that a flood hides none of that token's downloads.</summary>
+    private Task PaceAsync(OperatorToken token, int chars, CancellationToken aborted)
+    {
+        var now = Time.GetElapsedTime(0);
+        TimeSpan wait;
+        lock (_repetitions)
+        {
+            var start = token.PacedUntil > now - Burst ? token.PacedUntil.Value : now - Burst;
+            token.PacedUntil = start + TimeSpan.FromSeconds((double)chars / CharsPerSecond);
+            wait = token.PacedUntil.Value - now;
+        }
+
+        return wait > TimeSpan.Zero ? Task.Delay(wait, Time, aborted) : Task.CompletedTask;
+    }
+
     /// <summary>Counts a read that is already in the log, and returns false for any other.</summary>
     private bool TryCount((string Name, string Origin, string Request) read)
     {
         lock (_repetitions)
         {
             var isKnown = _repetitions.TryGetValue(read, out var count);
-            if (isKnown || (_repetitions.Count < MaxCounted && read.Request.Length <= MaxCounted))
+            if (isKnown || _repetitions.Count < MaxCounted)
                 _repetitions[read] = isKnown ? count + 1 : 0;
             return isKnown;
         }

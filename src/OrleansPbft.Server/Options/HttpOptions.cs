@@ -53,7 +53,7 @@ internal sealed class HttpOptions
         const string Form =
             "must be 16 to 256 visible ASCII characters without spaces. To make one: openssl rand -hex 24";
         var operators = OperatorToken.Parse(Token);
-        if (Token.Length > 0 && (operators is [] || !operators.All(static token => IsToken(token.Secret))))
+        if ((Token.Length > 0 && Token.Trim() is "") || !operators.All(static token => IsToken(token.Secret)))
             yield return $"Http:Token {Form}";
         if (ApplicationToken.Length > 0 && !IsToken(ApplicationToken))
             yield return $"Http:ApplicationToken {Form}";

@@ -13,6 +13,9 @@ internal sealed class OperatorToken(string name, string secret)
     /// <summary>Is cancelled when the token is withdrawn. It has no timer, so it needs no disposal.</summary>
     public CancellationTokenSource Withdrawal { get; } = new();
 
+    /// <summary>Until when the token's requests have used up its rate in the <see cref="OperatorLog"/>, which guards this.</summary>
+    public TimeSpan? PacedUntil { get; set; }
+
     /// <summary>Reads the lines that do not begin with '#'. <c>HttpOptions.Problems</c> validates them.</summary>
     public static OperatorToken[] Parse(string lines) =>
         [.. lines.Split('\n', Trimmed).Where(static line => line[0] != '#').Select(ParseLine)];

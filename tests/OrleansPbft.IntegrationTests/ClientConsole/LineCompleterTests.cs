@@ -14,8 +14,11 @@ public sealed class LineCompleterTests
     [InlineData("he", "help")]
     [InlineData("d", "delete demo docs doctor")]
     [InlineData("help sta", "status")]
-    [InlineData("help keys s", "show sign")]
-    [InlineData("keys ", "allow assemble client consent id init list member remove show sign")]
+    [InlineData("help keys s", "show sign silo")]
+    [InlineData(
+        "keys ",
+        "admin allow assemble client consent id identity init journal list member remove show sign silo"
+    )]
     [InlineData("cluster ", "import journal list recover start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]
     [InlineData("cluster journal inspect --kind Prep", "Prepared")]

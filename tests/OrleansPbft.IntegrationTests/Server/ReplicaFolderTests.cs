@@ -41,8 +41,18 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
         Assert.Equal("the-applications-token", configuration["Pbft:Http:ApplicationToken"]);
     }
 
+    [Fact]
+    public void A_silo_whose_last_token_was_withdrawn_starts_and_admits_no_operator()
+    {
+        WriteToken("\n", UnixFileMode.UserRead);
+
+        var tokens = ReplicaFolder.Load(Folder, _problems)!.FirstTokens!;
+
+        Assert.Empty(_problems.Concat(new HttpOptions { Token = tokens }.Problems()));
+        Assert.True(new HttpAccess(tokens) is { NeedsToken: true, Operators: [] });
+    }
+
     [Theory]
-    [InlineData("\n", UnixFileMode.UserRead, "is empty")]
     [InlineData(Token, UnixFileMode.UserRead | UnixFileMode.OtherRead, "chmod 600")]
     public void An_insecure_token_file_is_refused(string text, UnixFileMode mode, string problem)
     {
