@@ -84,7 +84,7 @@ public sealed class OperatorLogTests : IDisposable
     public async Task A_token_that_floods_the_log_waits_and_delays_no_other_token()
     {
         var flood = Enumerable
-            .Range(0, 4 * OperatorLog.CharsPerSecond / OperatorLog.MaxCounted)
+            .Range(0, 4 * OperatorLog.CharsPerSecond / 7000)
             .Select(i => SendAsync(Request(Ada, $"GET /{i}{new string('a', 7000)}")))
             .ToArray();
         var backup = SendAsync(Request(Ada, "POST /v1/backup"));
@@ -97,6 +97,37 @@ public sealed class OperatorLogTests : IDisposable
         Assert.True(hadWaited);
         Assert.InRange(early.Sum(static line => line.Length), 1, 2 * OperatorLog.CharsPerSecond);
         Assert.Contains("Request 7 of ada from 192.0.2.1: POST /v1/backup", TakeLines());
+    }
+
+    [Fact]
+    public async Task Long_subjects_are_cut_and_charged_until_their_token_is_refused()
+    {
+        List<Task> flood = [];
+        var last = Request(Ada, "POST /v1/grains");
+        while (flood is [] || flood[^1].IsCompleted)
+            flood.Add(RequestGuard.InvokeAsync(Request(Ada, "POST /v1/grains"), static context =>
+                {
+                    OperatorLog.SetSubject(context, new('z', 20_000));
+                    return Task.CompletedTask;
+                }));
+        var logged = TakeLines().Sum(static line => line.Length);
+        while (last.Response.StatusCode == StatusCodes.Status200OK)
+            flood.Add(SendAsync(last = Request(Ada, $"POST /{new string('a', 7000)}")));
+
+        _time.Advance(TimeSpan.FromMinutes(1));
+        await Task.WhenAll(flood);
+
+        Assert.InRange(logged, 1, (2 * OperatorLog.CharsPerSecond) + 4096);
+        Assert.Equal(StatusCodes.Status429TooManyRequests, last.Response.StatusCode);
+    }
+
+    [Fact]
+    public async Task Padding_hides_no_part_of_a_read()
+    {
+        foreach (var prefix in (string[])["one", "two"])
+            await SendAsync(Request(Ada, $"GET /kv?{new string('&', 2000)}prefix={prefix}"));
+
+        Assert.Equal(["one", "two"], TakeLines().Select(static line => line[^3..]));
     }
 
     [Fact]

@@ -13,15 +13,17 @@ namespace OrleansPbft.Server;
 internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<OperatorLog> log)
     : PeriodicService(TimeSpan.FromMinutes(10), time)
 {
-    /// <summary>Limits the number of counted reads, and the length of a logged URL. Further reads are logged each time.</summary>
+    /// <summary>Limits the number and the length of counted reads. Other reads are logged each time.</summary>
     internal const int MaxCounted = 1024;
 
     /// <summary>How fast one token may add to the log, after a burst of <see cref="Burst"/>. A log that overflows drops entries.</summary>
     internal const int CharsPerSecond = 256 << 10;
 
     private const int CharsPerEntry = 150; // beside the request
+    private const int MaxSubjectChars = 2048; // more than the names of a grain type, a key and a method
 
     private static readonly TimeSpan Burst = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
     private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
 
@@ -46,11 +48,21 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         var user = request.Headers.TryGetValue(AspNetCore.InputGuard.UserHeader, out var named) ? $" for {named}" : "";
         var what = Redact(isPolled ? RouteOf(context) : $"{request.Method} {request.GetEncodedPathAndQuery()}{user}");
         var (who, origin) = (token?.Name ?? "(no token)", OriginOf(context));
-        what = what[..Math.Min(what.Length, MaxCounted)];
         await using var withdrawal = (token?.Withdrawal.Token ?? default).Register(context.Abort);
         // Wait before counting, so that a request which gives up meanwhile cannot hide its repetitions.
-        if (token is not null)
-            await PaceAsync(token, (mayChange ? 2 : 1) * (CharsPerEntry + what.Length), context.RequestAborted);
+        if (Reserve(token, (mayChange ? 2 * CharsPerEntry : CharsPerEntry) + what.Length, MaxWait) is not { } wait)
+        {
+            context.Response.Headers.RetryAfter = "5";
+            await ProblemMapper.WriteAsync(
+                context,
+                StatusCodes.Status429TooManyRequests,
+                "busy",
+                "This operator's token has sent more requests than the silo can log. Nothing was done. Try again, or use the application's token for calls of grains."
+            );
+            return;
+        }
+
+        await Task.Delay(wait, Time, context.RequestAborted);
         if (mayChange || !TryCount((who, origin, what)))
             log.OperatorRequested(context.TraceIdentifier, who, origin, what);
         try
@@ -62,6 +74,8 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
             if (mayChange)
             {
                 var subject = context.Items[typeof(OperatorLog)] is string text ? $": {Redact(text)}" : "";
+                subject = subject[..Math.Min(subject.Length, MaxSubjectChars)];
+                Reserve(token, subject.Length, TimeSpan.MaxValue);
                 log.OperatorAnswered(context.TraceIdentifier, who, context.Response.StatusCode, subject);
             }
         }
@@ -116,19 +130,22 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         return IPEndPoint.TryParse(claim, out var client) ? $"{peer} (forwarded for {client.Address})" : $"{peer}";
     }
 
-    /// <summary>Delays a token's request until the log has room for it, so that a flood hides none of that token's downloads.</summary>
-    private Task PaceAsync(OperatorToken token, int chars, CancellationToken aborted)
+    /// <summary>Charges a token for its entries, so that its flood cannot push one of its downloads out of the log.</summary>
+    /// <returns>How long the entries must wait; null, without a charge, if that would be longer than the limit.</returns>
+    private TimeSpan? Reserve(OperatorToken? token, int chars, TimeSpan limit)
     {
+        if (token is null)
+            return TimeSpan.Zero;
         var now = Time.GetElapsedTime(0);
-        TimeSpan wait;
         lock (_repetitions)
         {
             var start = token.PacedUntil > now - Burst ? token.PacedUntil.Value : now - Burst;
-            token.PacedUntil = start + TimeSpan.FromSeconds((double)chars / CharsPerSecond);
-            wait = token.PacedUntil.Value - now;
+            var end = start + TimeSpan.FromSeconds((double)chars / CharsPerSecond);
+            if (end - now > limit)
+                return null;
+            token.PacedUntil = end;
+            return end > now ? end - now : TimeSpan.Zero;
         }
-
-        return wait > TimeSpan.Zero ? Task.Delay(wait, Time, aborted) : Task.CompletedTask;
     }
 
     /// <summary>Counts a read that is already in the log, and returns false for any other.</summary>
@@ -137,7 +154,7 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         lock (_repetitions)
         {
             var isKnown = _repetitions.TryGetValue(read, out var count);
-            if (isKnown || _repetitions.Count < MaxCounted)
+            if (isKnown || (_repetitions.Count < MaxCounted && read.Request.Length <= MaxCounted))
                 _repetitions[read] = isKnown ? count + 1 : 0;
             return isKnown;
         }
