@@ -239,7 +239,17 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             new RemovedTypes(State, classes).IsGone(work.Grain)
             && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain))
         )
+        {
+            if (work is QueuedWork) // its sender may still exist
+                Observer?.OnFailed(
+                    $"The {work.Describe()} {work.Path}.{work.Name}",
+                    new OperationRejectedException(
+                        $"It is given up, because an upgrade has removed the grain type {work.Grain}."
+                    )
+                );
             return Complete(call, Done(True), (work.Path, work.Name));
+        }
+
         if (new HeldWork(State).TryAppend(call, due, work))
             return Complete(call, Done(True), (work.Path, work.Name));
         try

@@ -238,6 +238,19 @@ public sealed class HeldWorkTests
         Assert.Equal("first second", await LogAsync(tester, "a"));
     }
 
+    [Fact]
+    public async Task A_call_of_a_removed_type_is_given_up_with_an_error()
+    {
+        var old = await StartAsync(["a"]);
+        await Sender(old).Call("a", "first");
+        var tester = Upgrade<Members.Till>(old, "*");
+
+        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+
+        Assert.Contains("has removed the grain type Gate", failure.Message, StringComparison.Ordinal);
+        Assert.DoesNotContain("~due/", tester.Export(), StringComparison.Ordinal);
+    }
+
     private static IDispatcher Sender(ReplicatedGrainTester tester) => tester.GetGrain<IDispatcher>("sender");
 
     private static Task<string> LogAsync(ReplicatedGrainTester tester, string key) => tester.GetGrain<IGate>(key).Log();
