@@ -27,6 +27,7 @@ internal sealed class OutsideSigner(PublicKey key, string[] statement, AdminKeyA
             .. statement.Select(static line => $"  {line}"),
             $"  digest {Convert.ToHexStringLower(digest)}",
         ]);
+        // ISigner is synchronous for the keys in memory, and the command has no other work while it waits.
         var output = RunAsync(digest).GetAwaiter().GetResult();
         using var verifier = key.TryImport()!;
         var verified = EcdsaSignature.ReadVerified(verifier, digest, output)

@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using System.Text;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -150,11 +149,11 @@ internal sealed class HeldWork(ServiceState state)
     private static string DigestOf(GrainClasses classes, RemovalConsent removals)
     {
         var schemas = Schemas.GetValue(classes, static classes =>
-            Hash(GrainMeter.Paused(() => string.Concat(classes.All.Select(static grain => grain.DescribeMessages()))))
+            StoredRecords.DigestOf(
+                GrainMeter.Paused(() => string.Concat(classes.All.Select(static grain => grain.DescribeMessages())))
+            )
         );
-        return Hash(string.Join(',', removals.Names.Order(StringComparer.Ordinal).Prepend(schemas)));
-
-        static string Hash(string text) => Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
+        return StoredRecords.DigestOf(string.Join(',', removals.Names.Order(StringComparer.Ordinal).Prepend(schemas)));
     }
 }
 

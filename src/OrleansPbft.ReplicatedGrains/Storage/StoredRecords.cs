@@ -1,3 +1,4 @@
+using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -59,6 +60,9 @@ internal static class StoredRecords
     /// <inheritdoc cref="ServiceState.RangeBytes"/>
     public static IEnumerable<(string Key, T Value)> Range<T>(this ServiceState state, string prefix) =>
         state.RangeBytes(prefix).Select(entry => (entry.Key, state.Decode<T>(entry.Bytes)));
+
+    /// <summary>Digests a description of code into 16 hexadecimal digits, by which a record can tell that the code has changed.</summary>
+    public static string DigestOf(string text) => Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
 
     private static long CostOf(long bytes) =>
         GrainPrices.RowBytesPerRecord + (GrainPrices.RowBytesPerRecordByte * bytes);

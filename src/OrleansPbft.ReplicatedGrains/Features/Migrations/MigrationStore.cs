@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Runtime.CompilerServices;
-using System.Text;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -93,8 +92,7 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
             )
         );
 
-        static string Hash(IEnumerable<string> lines) =>
-            Digest.Of(Encoding.UTF8.GetBytes(string.Join('\n', lines))).ToHex()[..16];
+        static string Hash(IEnumerable<string> lines) => StoredRecords.DigestOf(string.Join('\n', lines));
     }
 
     /// <summary>Returns the progress with which the current class begins.</summary>

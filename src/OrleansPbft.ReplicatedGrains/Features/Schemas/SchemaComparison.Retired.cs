@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -28,7 +27,7 @@ internal sealed partial class SchemaComparison
                 Children = type.Children.FindAll(static child => child.Kind != SchemaKind.Retired),
             }
         );
-        return Digest.Of(Encoding.UTF8.GetBytes(text)).ToHex()[..16];
+        return StoredRecords.DigestOf(text);
     }
 
     /// <summary>A grain stores only the number of its last migration, so each number must keep its meaning.</summary>
