@@ -1,14 +1,14 @@
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>A durable federation of four with the grains of OrleansPbft.Business, whose first client has a name.</summary>
-internal sealed class BusinessCluster(Checkout checkout, int port, TimeSpan delay = default) : IDisposable
+internal sealed class BusinessCluster(Checkout checkout, int port, bool hasProxies = false) : IDisposable
 {
     public const int DeployedLedgerMiB = 256;
 
     private readonly HashSet<(WorkloadKind, Features)> _filled = [];
     private bool _isWarm;
 
-    public MeasuredCluster Silos { get; } = new(checkout, 4, port) { Grains = checkout.Business, Delay = delay };
+    public MeasuredCluster Silos { get; } = new(checkout, 4, port) { Grains = checkout.Business, HasProxies = hasProxies };
 
     public LoadProcess Load => Silos.Load;
 
@@ -17,6 +17,7 @@ internal sealed class BusinessCluster(Checkout checkout, int port, TimeSpan dela
         calls.Kind switch
         {
             WorkloadKind.Pay => calls with { Kind = WorkloadKind.OpenAccounts, Callers = 8 },
+            WorkloadKind.Transfer => new(WorkloadKind.OpenWallets, Callers: 8, calls.Keys),
             WorkloadKind.NewOrder => new(WorkloadKind.OpenWarehouses, Callers: 1, calls.Keys),
             _ => new(WorkloadKind.OpenOrders, Callers: 64, calls.Keys),
         };

@@ -12,7 +12,6 @@ internal sealed record BusinessOptions
     public required Schedule Schedule { get; init; }
     public required bool HasBaseline { get; init; }
     public required bool HasPostgres { get; init; }
-    public required TimeSpan Delay { get; init; }
     public required string PlotPath { get; init; }
 }
 
@@ -22,13 +21,14 @@ internal sealed record BusinessRow(WorkloadKind Kind, int Callers)
     private static readonly WorkloadKind[] Kinds =
     [
         WorkloadKind.Pay,
+        WorkloadKind.Transfer,
         WorkloadKind.Edit,
         WorkloadKind.Read,
         WorkloadKind.NewOrder,
     ];
 
     public static BusinessRow[] Defaults =>
-        [.. RowsOf(WorkloadKind.Pay), new(WorkloadKind.Read, 64), new(WorkloadKind.NewOrder, 64)];
+        [new(WorkloadKind.Transfer, 512), new(WorkloadKind.Transfer, 64), .. RowsOf(WorkloadKind.Pay), new(WorkloadKind.Read, 64), new(WorkloadKind.NewOrder, 64)];
 
     /// <summary>
     /// Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.

@@ -25,9 +25,9 @@ internal sealed class BusinessReport : IDisposable
     {
         _options = options;
         _postgres = options.HasPostgres ? new(standbys: 2) : null;
-        _federations[Contender.Current] = new(Checkout.Current, 7600, options.Delay);
+        _federations[Contender.Current] = new(Checkout.Current, 7600);
         if (options.HasBaseline)
-            _federations[Contender.Baseline] = new(Checkout.Baseline, 7620, options.Delay);
+            _federations[Contender.Baseline] = new(Checkout.Baseline, 7620);
     }
 
     private enum Contender
@@ -79,10 +79,18 @@ internal sealed class BusinessReport : IDisposable
             {
                 Callers = callers,
             }
-            : new(kind, callers, kind == WorkloadKind.NewOrder ? Items : Orders)
+            : new(kind, callers, KeysOf(kind))
             {
                 Duration = Schedule.Payments.Duration,
             };
+
+    private long KeysOf(WorkloadKind kind) =>
+        kind switch
+        {
+            WorkloadKind.Transfer => Schedule.Payments.Keys,
+            WorkloadKind.NewOrder => Items,
+            _ => Orders,
+        };
 
     private string NameOf(WorkloadKind kind) =>
         kind switch

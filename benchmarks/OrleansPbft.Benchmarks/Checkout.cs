@@ -17,8 +17,6 @@ internal sealed class Checkout(string name, string folder)
 
     public string Folder => folder;
 
-    public bool HasDomains => File.Exists($"{folder}/docs/guides/domains.md");
-
     public BuiltProgram Silo => new($"{folder}/silo/bin/{Configuration}/net10.0/OrleansPbft.SiloProgram.dll");
 
     public BuiltProgram Console => new($"{folder}/client/bin/{Configuration}/net10.0/OrleansPbft.ClientConsole.dll");

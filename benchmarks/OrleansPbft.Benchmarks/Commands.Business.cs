@@ -25,15 +25,11 @@ internal static partial class Commands
         features.HelpName = "features";
         var noBaseline = new Option<bool>("--no-baseline") { Description = "Leave out the baseline." };
         var noPostgres = new Option<bool>("--no-postgres") { Description = "Leave out PostgreSQL and the plot." };
-        var distant = new Option<bool>("--distant")
-        {
-            Description = "Delay each message by 40 ms. Implies --no-postgres.",
-        };
         var plot = Optional("--plot", "The file for the plot.", "artifacts/business.svg");
         var command = Define(
             "business",
             "Business transactions on grains, compared with the baseline and PostgreSQL.",
-            [schedule.RoundCount, .. schedule.Common, features, noBaseline, noPostgres, distant, plot],
+            [schedule.RoundCount, .. schedule.Common, features, noBaseline, noPostgres, plot],
             parsed =>
                 BusinessReport.RunAsync(
                     new()
@@ -41,14 +37,56 @@ internal static partial class Commands
                         Rows = parsed.GetRequiredValue(rows),
                         Schedule = schedule.Read(parsed, parsed.GetValue(features)),
                         HasBaseline = !parsed.GetValue(noBaseline),
-                        HasPostgres = !parsed.GetValue(noPostgres) && !parsed.GetValue(distant),
-                        Delay = parsed.GetValue(distant) ? SpeedReport.Delay : TimeSpan.Zero,
+                        HasPostgres = !parsed.GetValue(noPostgres),
                         PlotPath = parsed.GetRequiredValue(plot),
                     }
                 )
         );
         command.Add(rows);
         return command;
+    }
+
+    private static Command Targets()
+    {
+        var rows = new Argument<Target[]>("rows")
+        {
+            Description = "The rows to measure. Each takes about four minutes.",
+            DefaultValueFactory = _ => Enum.GetValues<Target>(),
+        };
+        var delay = Optional("--delay", "The distant members' one-way delay in ms; 0 if the network has its own.", 40);
+        var schedule = new ScheduleOptions();
+        var command = Define(
+            "targets",
+            "Transfers, signed calls, distant members and a new federation, compared with the baseline.",
+            [schedule.Callers, schedule.RoundCount, .. schedule.Common, delay],
+            parsed =>
+                TargetReport.RunAsync(
+                    parsed.GetRequiredValue(rows),
+                    schedule.Read(parsed),
+                    TimeSpan.FromMilliseconds(parsed.GetValue(delay))
+                )
+        );
+        command.Add(rows);
+        return command;
+    }
+
+    private static Command Distance()
+    {
+        var delays = Optional<int[]>("--delays", "The one-way delays between any two processes, in ms.", [0, 40, 100]);
+        delays.AllowMultipleArgumentsPerToken = true;
+        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1, 64, 512, 2048, 8192]);
+        var schedule = new ScheduleOptions(rounds: 3);
+        return Define(
+            "distance",
+            "Rates and latencies of payments, against the distance between the members.",
+            [delays, callers, schedule.RoundCount, .. schedule.Common],
+            parsed =>
+                DeployedReport.MeasureDistanceAsync(
+                    schedule.Read(parsed, Features.Ledger | Features.CallIds),
+                    parsed.GetRequiredValue(delays),
+                    parsed.GetRequiredValue(callers)
+                )
+        );
     }
 
     private static BusinessRow[] ParseRows(ArgumentResult result)
@@ -60,7 +98,7 @@ internal static partial class Commands
                 rows.AddRange(parsed);
             else
                 result.AddError(
-                    $"Expected Pay, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'."
+                    $"Expected Pay, Transfer, Edit, Read, NewOrder or a row such as Pay:64, but got '{token.Value}'."
                 );
         }
 

@@ -64,7 +64,6 @@ internal static partial class Commands
             "Measure only these numbers of writing callers, which is quicker.",
             []
         );
-        var distantSizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 13]);
         var sizes = PositiveList("--replicas", "The sizes of the federations.", [4, 7, 10]);
         var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1024, 64, 1]);
         var seconds = Positive("--seconds", "How long the primaries are slow.", 60);
@@ -72,6 +71,8 @@ internal static partial class Commands
         var window = Positive("--seconds", "How long the idle silos are measured.", 60);
         return new("speed", "Throughput, latency and availability of clusters of real processes.")
         {
+            Targets(),
+            Distance(),
             Writes(),
             Business(),
             EachFeature(),
@@ -101,9 +102,6 @@ internal static partial class Commands
             ),
             Define("clients", "256 separate clients, compared with the baseline.", [], _ =>
                 SpeedReport.CompareSeparateClientsAsync()
-            ),
-            Define("distance", "Federations with 40 ms between any two processes.", [distantSizes, Baseline], parsed =>
-                SpeedReport.MeasureDistanceAsync(CheckoutOf(parsed), parsed.GetRequiredValue(distantSizes))
             ),
             Define("sizing", "A replica's processor time, network and disk for each write.", [sizes, callers], parsed =>
                 SpeedReport.MeasureSizingAsync(parsed.GetRequiredValue(sizes), parsed.GetRequiredValue(callers))

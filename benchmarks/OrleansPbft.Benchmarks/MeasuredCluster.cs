@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
-using System.Text.RegularExpressions;
 using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 
@@ -27,11 +26,11 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     private readonly int _replicas;
     private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false });
 
-    private readonly List<TcpProxy> _relays = [];
+    private readonly List<TcpProxy> _proxies = [];
     private LoadProcess? _load;
 
     /// <param name="checkout">The version whose console and silos run.</param>
-    /// <param name="port">The first of four ranges of 100 ports. The last range is for metrics.</param>
+    /// <param name="port">The first of three ranges of 100 ports.</param>
     public MeasuredCluster(Checkout checkout, int replicas, int port)
         : this(new Workspace("federation"), checkout, replicas, port) { }
 
@@ -47,8 +46,8 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
 
-    /// <summary>The one-way network delay that relays add between any two processes.</summary>
-    public TimeSpan Delay { get; init; }
+    /// <summary>True to connect the processes through proxies, so that <see cref="SetDelay"/> can delay them.</summary>
+    public bool HasProxies { get; init; }
 
     public LoadProcess Load =>
         _load ??= new(_workspace.Start((Grains ?? _checkout.Load).Command(Target)), Silos)
@@ -77,7 +76,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
 
     protected override bool IsOneOrleansCluster => Kind == ClusterKind.OrleansCluster;
 
-    protected override bool IsProxied => _relays.Count > 0;
+    protected override bool IsProxied => _proxies.Count > 0;
 
     private bool IsLocal => Kind is ClusterKind.LocalInMemory or ClusterKind.LocalWithJournals;
 
@@ -97,10 +96,10 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
             return;
         }
 
-        for (var replica = 0; replica < _replicas && Delay > TimeSpan.Zero; replica++)
+        for (var replica = 0; replica < _replicas && HasProxies; replica++)
         {
-            _relays.Add(new(target: HiddenPortOf(replica)) { Delay = Delay });
-            _relays[replica].Listen(PortOf(replica));
+            _proxies.Add(new(target: HiddenPortOf(replica)));
+            _proxies[replica].Listen(PortOf(replica));
         }
 
         await CreateKeysAsync(Grains is null ? keyOptions : [.. keyOptions, "--service=Grains"]);
@@ -111,13 +110,13 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     public async Task StartWithAuthorityAsync(params string[] keyOptions)
     {
         using var authority = KeyPair.Create();
-        var domain = _checkout.HasDomains ? $"domain={Workload.Domain} member=replica-0 keys=" : "";
-        await StartAsync([.. keyOptions, "--role-authority", $"{domain}{authority.ClientId}"]);
-        var keyFile = Path.Combine(ClientFolder, Workload.AuthorityKey);
-        KeyFile.Save(keyFile, authority);
-        if (!_checkout.HasDomains)
-            await RunConsoleAsync(["--config", ClientFolder, "--timeout", "120", "keys", "allow", keyFile]);
+        var domain = $"domain={Workload.Domain} member=replica-0 keys={authority.ClientId}";
+        await StartAsync([.. keyOptions, "--role-authority", domain]);
+        KeyFile.Save(Path.Combine(ClientFolder, Workload.AuthorityKey), authority);
     }
+
+    /// <summary>Sets the one-way delay between any two processes of a started cluster that <see cref="HasProxies"/>.</summary>
+    public void SetDelay(TimeSpan delay) => _proxies.ForEach(proxy => proxy.Delay = delay);
 
     /// <summary>Asks the first replica for the sizes of its state and its ledger.</summary>
     public async Task<StateStorageDocument> GetStorageAsync() =>
@@ -202,25 +201,6 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     }
 
     /// <summary>
-    /// Counts the view changes of all replicas, by cause. Silos serve the metrics for this count only in a cluster with
-    /// a <see cref="Delay"/>.
-    /// </summary>
-    public async Task<Dictionary<string, int>> CountViewChangesAsync()
-    {
-        var pages = await Task.WhenAll(
-            Enumerable.Range(0, _replicas).Select(replica => _http.GetStringAsync($"{MonitoringOf(replica)}/metrics"))
-        );
-        return Regex
-            .Matches(
-                string.Concat(pages),
-                "^pbft_view_changes_total.*cause=\"([^\"]*)\".*} ([1-9][0-9]*)",
-                RegexOptions.Multiline
-            )
-            .GroupBy(static line => line.Groups[1].Value, static line => int.Parse(line.Groups[2].Value))
-            .ToDictionary(static cause => cause.Key, static cause => cause.Sum());
-    }
-
-    /// <summary>
     /// Kills and restarts the last silo. Returns the seconds until that silo is back at its previous sequence number.
     /// </summary>
     public async Task<double> RestartAsync()
@@ -237,7 +217,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     public void Dispose()
     {
         _workspace.Dispose();
-        _relays.ForEach(static relay => relay.DisposeAsync().AsTask().Wait());
+        _proxies.ForEach(static proxy => proxy.DisposeAsync().AsTask().Wait());
         _http.Dispose();
     }
 
@@ -247,15 +227,10 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     protected override IEnumerable<string> ArgumentsOf(int replica)
     {
         string[] local = [$"--Pbft:Replicas={_replicas}", $"--Urls=http://{EndpointOf(0).Authority}"];
-        // Old baselines keep journals only with Pbft:Durability. Newer versions refuse that setting.
-        var hasDurability = File.ReadAllText(Path.Combine(_checkout.Folder, "docs/reference/options.md"))
-            .Contains("| `Durability` |", StringComparison.Ordinal);
         return Kind switch
         {
-            _ when IsProxied => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
             _ when !IsLocal => base.ArgumentsOf(replica),
             ClusterKind.LocalInMemory => local,
-            _ when hasDurability => [.. local, $"--Pbft:JournalDirectory={Folder}/data", "--Pbft:Durability=Sync"],
             _ => [.. local, $"--Pbft:JournalDirectory={Folder}/data"],
         };
     }
@@ -295,8 +270,6 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         ];
 
     private string LogOf(int replica) => Path.Combine(FolderOf(replica), "silo.log");
-
-    private string MonitoringOf(int replica) => $"http://127.0.0.1:{HiddenPortOf(replica) + PortsInRange}";
 
     private async Task WaitUntilExecutedAsync(int replica, long executed)
     {

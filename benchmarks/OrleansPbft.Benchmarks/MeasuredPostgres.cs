@@ -75,6 +75,7 @@ internal sealed class MeasuredPostgres(int standbys) : IDisposable
         var script = fill.Kind switch
         {
             WorkloadKind.OpenAccounts => "payments",
+            WorkloadKind.OpenWallets => "wallets",
             WorkloadKind.OpenOrders => "orders",
             WorkloadKind.OpenWarehouses => "warehouses",
             _ => throw new ArgumentException($"{fill.Kind} creates no grains.", nameof(fill)),

@@ -12,9 +12,6 @@ internal static class SpeedReport
     private const int Seconds = 2;
     private const int WarmUpSeconds = 10;
 
-    /// <summary>The one-way delay between distant processes.</summary>
-    public static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(40);
-
     private static readonly int[] Writers = [1, 8, 64, 256, 1024];
 
     /// <summary>Runs a durable federation of four, the baseline's and etcd in turns, and prints their ratios.</summary>
@@ -97,37 +94,6 @@ internal static class SpeedReport
 
         static Task<double> BenchAsync(MeasuredCluster federation, int seconds) =>
             federation.BenchAsync("--clients=256", "--bundle=1", "--payload=0", "--warmup=6", $"--duration={seconds}");
-    }
-
-    /// <summary>
-    /// Runs federations whose messages take 40 ms. Compares each result with the limit that the network sets: five
-    /// message delays for a write, and two for a read.
-    /// </summary>
-    public static async Task MeasureDistanceAsync(Checkout checkout, int[] sizes)
-    {
-        const int Many = 4096;
-        var (write, read) = (5 * Delay.TotalSeconds, 2 * Delay.TotalSeconds);
-        Console.WriteLine(
-            "| n | lone write | lone read | writes a second of 4,096 callers | views left, by cause |\n|---|---|---|---|---|"
-        );
-        foreach (var replicas in sizes)
-        {
-            using var federation = new MeasuredCluster(checkout, replicas, 7600) { Delay = Delay };
-            await federation.StartAsync();
-            var load = federation.Load;
-            await load.RunAsync(Workload.Fill(Many, 0, Keys));
-            var writes = (await load.RunAsync(Workload.Put(Many, Keys, 10, WarmUpSeconds))).Rate;
-            var lone = (await load.RunAsync(Workload.Put(1, Keys, 6))).Median;
-            var reads = (await load.RunAsync(Workload.Get(1, Keys, Seconds, warmUpSeconds: 1))).Median;
-            var causes = (await federation.CountViewChangesAsync()).Select(static cause =>
-                $"{cause.Key} {cause.Value}"
-            );
-            Console.WriteLine(
-                Invariant(
-                    $"| {replicas} | {lone * 1000:N0} ms, {lone / write:N2} times five delays | {reads * 1000:N0} ms, {reads / read:N2} times two | {writes:N0}, {writes * write / Many:N2} of the limit | {string.Join(", ", causes)} |"
-                )
-            );
-        }
     }
 
     /// <summary>Prints what one write costs one replica, against n and the number of callers.</summary>

@@ -1,4 +1,3 @@
-#if !BEFORE_RC3
 using OrleansPbft.Benchmarks;
 
 namespace OrleansPbft.Business;
@@ -72,4 +71,3 @@ internal static class AssetLoad
         }
     }
 }
-#endif

@@ -15,6 +15,7 @@ internal sealed class BusinessClient(Clients clients)
     private readonly PbftClient _client = clients.First;
     private readonly Dictionary<Features, PaymentLoad> _paymentLoads = [];
 
+    private TransferLoad? _transfers;
     private int _orders;
     private int _items;
 
@@ -33,18 +34,17 @@ internal sealed class BusinessClient(Clients clients)
             WorkloadKind.OpenOrders => OpenOrdersAsync(workload.Callers, keys),
             WorkloadKind.OpenWarehouses => RunOnceAsync(_ => OpenWarehousesAsync(keys)),
             WorkloadKind.Pay => PaymentLoadOf(workload).PayAsync(workload),
+            WorkloadKind.OpenWallets => (_transfers = new(_client, keys)).OpenAsync(workload.Callers),
+            WorkloadKind.Transfer => RunTimedAsync(_ => _transfers!.TransferAsync()),
             WorkloadKind.ReuseFirstId => RunOnceAsync(_ => PaymentLoadOf(workload).ReuseFirstIdAsync()),
             WorkloadKind.Edit => RunTimedAsync(_ => EditAsync(Random.Shared.Next(keys))),
             WorkloadKind.Read => RunTimedAsync(_ => ReadAsync(Random.Shared.Next(keys))),
             WorkloadKind.NewOrder => RunTimedAsync(_ => NewOrderAsync(keys)),
             WorkloadKind.Audit => RunOnceAsync(_ => AuditAsync()),
-
-#if !BEFORE_RC3
             WorkloadKind.OpenAssets or WorkloadKind.FindAssets or WorkloadKind.ReadHistory => AssetLoad.RunAsync(
                 _client,
                 workload
             ),
-#endif
             _ => throw new NotSupportedException($"{workload.Kind} is work for a key-value store."),
         };
 
@@ -105,6 +105,8 @@ internal sealed class BusinessClient(Clients clients)
 
     private async Task AuditAsync()
     {
+        if (_transfers is not null)
+            await _transfers.AuditAsync();
         foreach (var (features, load) in _paymentLoads)
             await load.AuditAsync(features);
         var payments = _paymentLoads.Values.Sum(static load => load.Payments);

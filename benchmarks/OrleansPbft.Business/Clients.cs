@@ -12,15 +12,15 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
 
     public string Folder => folder;
 
-#if BEFORE_RC3
-    public async Task NameFirstAsync() => await (await GetAuthorityAsync()).SetRolesAsync(first.Id, "client", []);
-
-    /// <summary>An authority cannot allow keys here, but is an ordinary listed client, and so serves as the second key.</summary>
-    public Task<PbftClient> GetAsync(string name) => ConnectAsync(name, Workload.AuthorityKey);
-
-    public Task<IPbftClient[]> GetPayersAsync(Workload workload) => Task.FromResult<IPbftClient[]>([first]);
-#else
     private WebServer? _server;
+
+    /// <summary>Returns what a key signs to accept a name. In 1.0.0-rc.3, that is only the domain.</summary>
+    public static string ConsentedPartOf(string name) =>
+#if RC3
+        Workload.Domain;
+#else
+        name;
+#endif
 
     public Task NameFirstAsync() => EnrollAsync("client");
 
@@ -51,16 +51,13 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
         using var key = KeyFile.LoadOrCreate(Path.Combine(folder, $"{name}.pem"));
         var authority = await GetAuthorityAsync();
         var whole = $"{name}@{Workload.Domain}";
-        await authority.EnrollAsync(KeyConsent.Create(key, whole), whole, []);
+        await authority.EnrollAsync(KeyConsent.Create(key, ConsentedPartOf(whole)), whole, []);
     }
-#endif
 
     public async ValueTask DisposeAsync()
     {
-#if !BEFORE_RC3
         if (_server is not null)
             await _server.DisposeAsync();
-#endif
         foreach (var client in _others.Values)
             await client.DisposeAsync();
     }

@@ -23,7 +23,6 @@ public sealed class WatchedAccount : AccountBase, IWatchedAccount
 [AllowRead(GrainData.Changes)]
 public sealed class ProjectedAccount : AccountBase, IProjectedAccount;
 
-#if !BEFORE_RC3
 [KeepHistory]
 [AllowRead(GrainData.State | GrainData.History)]
 public sealed class RecordedAccount : AccountBase, IRecordedAccount;
@@ -44,4 +43,3 @@ public sealed class FullAccount : AccountBase, IFullAccount
 
     protected override void OnPaid(int teller, int amount) => Publish(new Paid(teller, amount));
 }
-#endif

@@ -94,7 +94,6 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
         var sums = Audit.Pages(Accounts.Length).Select(page => Bank.SumAccounts(Contract, page.First, page.Count));
         await Audit.ExpectSumAsync("balances of the accounts", TotalBalance, sums);
 
-#if !BEFORE_RC3
         foreach (
             var (key, account) in Accounts.Index().OrderByDescending(static entry => entry.Item.Payments).Take(100)
         )
@@ -112,7 +111,6 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
                 Audit.Expect($"number of index entries of {key}", 1, found.Keys.Count(other => other == $"{key}"));
             }
         }
-#endif
     }
 
     public override Task ReuseFirstIdAsync() => PayOnceAsync(_firstWithId!.Payer, _firstWithId.Id);

@@ -1,4 +1,3 @@
-#if !BEFORE_RC3
 using System.Security.Claims;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Builder;
@@ -36,12 +35,7 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
         {
             await ServeRelayAsync();
             _keys.AddRange(users.Select(static _ => ECDsa.Create(ECCurve.NamedCurves.nistP256)));
-            await Task.WhenAll(
-                SignersOf(Relay)
-                    .Select(user =>
-                        authority.EnrollUserAsync(user.CreateConsent($"{user.Id}@{Domain}"), $"{user.Id}@{Domain}", [])
-                    )
-            );
+            await Task.WhenAll(SignersOf(Relay).Select(EnrollAsync));
         }
 
         return [.. SignersOf(workload.Has(Features.Http) ? new HttpCallRelay(_http, new(_app!.Urls.Single())) : Relay)];
@@ -65,10 +59,15 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
         await _app.StartAsync();
     }
 
+    private Task EnrollAsync(SigningClient user)
+    {
+        var name = $"{user.Id}@{Domain}";
+        return authority.EnrollUserAsync(user.CreateConsent(Clients.ConsentedPartOf(name)), name, []);
+    }
+
     private IPbftClient SignIn(int user) =>
         client.ForUser(new(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, $"user-{user}")], "password")), Domain);
 
     private IEnumerable<SigningClient> SignersOf(ICallRelay relay) =>
         _keys.Select(key => new SigningClient(key, client.Cluster, relay));
 }
-#endif

@@ -12,6 +12,8 @@ internal enum WorkloadKind
     OpenAccounts,
     OpenOrders,
     Pay,
+    OpenWallets,
+    Transfer,
     Edit,
     Read,
     OpenWarehouses,

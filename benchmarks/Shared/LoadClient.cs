@@ -8,9 +8,6 @@ internal static class LoadClient
     /// <param name="where">A client folder, or the address of a silo.</param>
     /// <param name="keyFile">The client's key; by default the one in the folder.</param>
     public static Task<PbftClient> ConnectAsync(string where, string? keyFile = null) =>
-#if BEFORE_RC3
-        PbftClient.ConnectAsync(where, new() { KeyFile = keyFile, RequestTimeout = Timeout });
-#else
         PbftClient.ConnectAsync(
             new()
             {
@@ -21,5 +18,4 @@ internal static class LoadClient
                 MaxWaitingCalls = 1_000_000, // an open loop's excess should show as latency
             }
         );
-#endif
 }
