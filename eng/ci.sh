@@ -4,6 +4,7 @@ cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
 export DOTNET_TieredPGO=0 # the compiler and the tests do not live long enough to gain from profiles
 export DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0 # a thread that spins takes a core from another process
+export PBFT_VERIFY_INSERTS=1 # see tests/VerifiedInserts.cs
 export PBFT_REQUIRE="bash chromium icu node npm openssl pkcs11-tool prometheus redis-server softhsm2-util tzdata" # see Requires.cs
 
 results=$(mktemp -d)

@@ -151,9 +151,13 @@ module pbft {
       done(r, Set(COMMIT(e)))
     else Refused
 
-  /// The replica need not have voted for the batch.
+  /// The replica need not have voted for the batch. If it has prepared the batch, it may have left the view since.
   pure def commit(c: Cluster, r: Replica, e: Entry): Outcome =
-    if (r.isActiveIn(e.view) and e.n > low(r) and c.signers(r.epoch, COMMIT(e)).size() >= QUORUM)
+    if (and {
+      r.isActiveIn(e.view) or r.prepared.contains(e),
+      e.n > low(r),
+      c.signers(r.epoch, COMMIT(e)).size() >= QUORUM,
+    })
       done({ ...r, committed: r.committed.union(Set(r.committedOf(e))) }, Set())
     else Refused
 

@@ -67,15 +67,6 @@ internal static class AvailabilityReport
             Invariant($"{Measurement.MedianOf(pauses):N0} ({pauses.Min():N0} to {pauses.Max():N0})");
     }
 
-    /// <summary>Prints the memory of a silo under load.</summary>
-    public static async Task MeasureMemoryAsync(Checkout checkout)
-    {
-        using var federation = new MeasuredCluster(checkout, 4, 7600);
-        await federation.StartAsync();
-        await federation.Load.RunAsync(Workload.Put(256, Keys, 15));
-        Console.WriteLine(Invariant($"A silo had at most {federation.PeakMemory:N0} MiB."));
-    }
-
     /// <summary>
     /// Prints the throughput of 64 clients when f consecutive primaries are slow, and when none is slow.
     /// </summary>

@@ -8,7 +8,8 @@ internal sealed class BusinessCluster(Checkout checkout, int port, bool hasProxi
     private readonly HashSet<(WorkloadKind, Features)> _filled = [];
     private bool _isWarm;
 
-    public MeasuredCluster Silos { get; } = new(checkout, 4, port) { Grains = checkout.Business, HasProxies = hasProxies };
+    public MeasuredCluster Silos { get; } =
+        new(checkout, 4, port) { Grains = checkout.Business, HasProxies = hasProxies };
 
     public LoadProcess Load => Silos.Load;
 

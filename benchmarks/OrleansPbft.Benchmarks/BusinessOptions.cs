@@ -28,7 +28,13 @@ internal sealed record BusinessRow(WorkloadKind Kind, int Callers)
     ];
 
     public static BusinessRow[] Defaults =>
-        [new(WorkloadKind.Transfer, 512), new(WorkloadKind.Transfer, 64), .. RowsOf(WorkloadKind.Pay), new(WorkloadKind.Read, 64), new(WorkloadKind.NewOrder, 64)];
+        [
+            new(WorkloadKind.Transfer, 512),
+            new(WorkloadKind.Transfer, 64),
+            .. RowsOf(WorkloadKind.Pay),
+            new(WorkloadKind.Read, 64),
+            new(WorkloadKind.NewOrder, 64),
+        ];
 
     /// <summary>
     /// Parses one row, such as "Pay:64", or the usual rows of a kind, such as "Pay". Null if invalid.

@@ -79,10 +79,7 @@ internal sealed class BusinessReport : IDisposable
             {
                 Callers = callers,
             }
-            : new(kind, callers, KeysOf(kind))
-            {
-                Duration = Schedule.Payments.Duration,
-            };
+            : new(kind, callers, KeysOf(kind)) { Duration = Schedule.Payments.Duration };
 
     private long KeysOf(WorkloadKind kind) =>
         kind switch

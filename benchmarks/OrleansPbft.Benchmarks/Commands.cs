@@ -81,7 +81,6 @@ internal static partial class Commands
             Latency(),
             Endurance(),
             EqualWork(),
-            Cores(),
             Define(
                 "pages",
                 "A page of an index and of a history, among a million grains and among 10,000.",
@@ -106,10 +105,6 @@ internal static partial class Commands
             Define("sizing", "A replica's processor time, network and disk for each write.", [sizes, callers], parsed =>
                 SpeedReport.MeasureSizingAsync(parsed.GetRequiredValue(sizes), parsed.GetRequiredValue(callers))
             ),
-            Define("ledger", "What a ledger and its receipts cost.", [], _ => LedgerReport.CompareAsync()),
-            Define("ledger-scale", "A ledger of ten million entries, which needs 3 GB of disk.", [], _ =>
-                LedgerReport.ScaleAsync()
-            ),
             Define(
                 "failover",
                 "The longest pause when the primary is shut down, killed or frozen.",
@@ -121,9 +116,6 @@ internal static partial class Commands
                     TimeSpan.FromSeconds(parsed.GetValue(rest)),
                     TimeSpan.FromSeconds(parsed.GetValue(window))
                 )
-            ),
-            Define("memory", "A silo's memory under load.", [Baseline], parsed =>
-                AvailabilityReport.MeasureMemoryAsync(CheckoutOf(parsed))
             ),
             Define("floor", "The throughput with f slow primaries in a row.", [Replicas, seconds, Baseline], parsed =>
                 AvailabilityReport.MeasureFloorAsync(
@@ -162,25 +154,6 @@ internal static partial class Commands
         return command;
     }
 
-    private static Command Cores()
-    {
-        var cores = PositiveList("--cores", "The numbers of cores that the member may use.", [1, 2]);
-        var keys = Positive("--keys", "The number of keys.", 500_000);
-        var seconds = Positive("--seconds", "The duration of a version's turn in a round.", 4);
-        return Define(
-            "cores",
-            "One member's rate, and the time of its node's thread and its process, compared with the baseline.",
-            [cores, keys, Rounds, seconds],
-            parsed =>
-                CoresReport.CompareAsync(
-                    [.. parsed.GetRequiredValue(cores).Distinct()],
-                    parsed.GetValue(keys),
-                    parsed.GetValue(Rounds),
-                    parsed.GetValue(seconds)
-                )
-        );
-    }
-
     private static Command Storage()
     {
         var etcd = Entries([20_000, 200_000, 1_000_000, 3_000_000]);
@@ -197,7 +170,6 @@ internal static partial class Commands
             Define("scale", "One replica with a growing state.", [scale], parsed =>
                 StorageReport.ScaleAsync(parsed.GetRequiredValue(scale))
             ),
-            Define("queue", "A queue whose first million entries were deleted.", [], _ => QueueReport.CompareAsync()),
         };
 
         static Option<long[]> Entries(long[] sizes) =>

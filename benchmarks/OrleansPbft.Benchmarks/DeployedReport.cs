@@ -53,7 +53,10 @@ internal static class DeployedReport
         Workload[] loads =
         [
             .. callerCounts.Select(callers => schedule.Payments with { Callers = callers }),
-            schedule.Payments with { Rate = TargetReport.RandomRate },
+            schedule.Payments with
+            {
+                Rate = TargetReport.RandomRate,
+            },
         ];
         MarkdownTable.PrintHead("delay, ms", "load", "payments a second", "median, ms", "p99, ms");
         foreach (var delay in delays)

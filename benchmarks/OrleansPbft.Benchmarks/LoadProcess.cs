@@ -9,9 +9,6 @@ namespace OrleansPbft.Benchmarks;
 /// <param name="servers">The processes of the system under load, whose use of resources is measured.</param>
 internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
 {
-    /// <summary>How the name of the thread that runs a federation member's protocol begins.</summary>
-    public const string NodeThreadName = "pbft node";
-
     /// <inheritdoc cref="Workload.HasOrderedKeys"/>
     public bool HasOrderedKeys { get; init; }
 
@@ -37,7 +34,6 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         await Task.Delay(workload.WarmUp);
         var time = ReadProcessorTime();
         var clientTime = process.TotalProcessorTime;
-        var nodeTimes = ReadThreads(NodeNanosecondsOf);
         var switches = ReadThreads(SwitchesOf);
         var sent = ReadLoopbackBytes();
         var written = ReadWrittenBytes();
@@ -49,7 +45,6 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         {
             ProcessorTime = (ReadProcessorTime() - time) / calls,
             ClientTime = (process.TotalProcessorTime - clientTime).TotalSeconds / calls,
-            NodeThreadTime = GrowthSince(nodeTimes, NodeNanosecondsOf).Max() / 1e9 / calls,
             Switches = GrowthSince(switches, SwitchesOf).Sum() / calls,
             SentBytes = (ReadLoopbackBytes() - sent) / calls / servers.Count(),
             WrittenBytes = (ReadWrittenBytes() - written) / calls,
@@ -92,14 +87,6 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         File.ReadLines($"{thread}/status")
             .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
             .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
-
-    /// <summary>
-    /// Reads the processor time of a thread with the <see cref="NodeThreadName"/>; 0 for other threads.
-    /// </summary>
-    private static long NodeNanosecondsOf(string thread) =>
-        File.ReadAllText($"{thread}/comm").StartsWith(NodeThreadName, StringComparison.Ordinal)
-            ? long.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[0])
-            : 0;
 
     private IEnumerable<long> GrowthSince(Dictionary<string, long> before, Func<string, long> readCounter) =>
         ReadThreads(readCounter).Select(thread => thread.Value - before.GetValueOrDefault(thread.Key));

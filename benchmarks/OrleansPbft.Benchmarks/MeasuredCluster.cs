@@ -135,14 +135,6 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     public Task SignalAsync(int replica, string signal) =>
         _workspace.RunAsync(new("kill", ["-s", signal, $"{this[replica].Id}"]));
 
-    /// <summary>Confines all threads of the running silos to the cores with these numbers.</summary>
-    public async Task PinAsync(int[] cores)
-    {
-        var list = string.Join(',', cores);
-        foreach (var silo in Silos)
-            await _workspace.RunAsync(new("taskset", ["--all-tasks", "--cpu-list", "--pid", list, $"{silo.Id}"]));
-    }
-
     /// <summary>Kills a silo if it still runs, starts it again, and waits until it has caught up.</summary>
     public async Task ReplaceAsync(int replica)
     {

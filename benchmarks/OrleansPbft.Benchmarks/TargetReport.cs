@@ -83,7 +83,10 @@ internal static class TargetReport
         {
             using var federation = new MeasuredCluster(checkout, 4, 7600);
             await federation.StartAsync($"--option=LedgerMiB={BusinessCluster.DeployedLedgerMiB}");
-            var writes = new Workload(WorkloadKind.Put, Callers: 1, Keys: 20_000) { Duration = schedule.Payments.Duration };
+            var writes = new Workload(WorkloadKind.Put, Callers: 1, Keys: 20_000)
+            {
+                Duration = schedule.Payments.Duration,
+            };
             var measured = await federation.Load.MeasureAsync(writes);
             Progress.Report($"{checkout}", measured);
             return measured;

@@ -70,14 +70,19 @@ public sealed class Mint : ReplicatedGrain, IMint
 /// <summary>Transfers units between random wallets, and knows the balance that each wallet should have.</summary>
 internal sealed class TransferLoad(PbftClient client, int count)
 {
-    private readonly (long Units, long Changes)[] _wallets = [.. Enumerable.Repeat(((long)Wallet.OpeningUnits, 1L), count)];
+    private readonly (long Units, long Changes)[] _wallets =
+    [
+        .. Enumerable.Repeat(((long)Wallet.OpeningUnits, 1L), count),
+    ];
 
     private IMint Mint => client.GetGrain<IMint>(0);
 
     public Task<Measurement> OpenAsync(int callers)
     {
         var pages = Audit.Pages(count, size: 100).ToArray();
-        return LoadGenerator.RepeatAsync(callers, pages.Length, page => Mint.Issue(pages[page].First, pages[page].Count));
+        return LoadGenerator.RepeatAsync(callers, pages.Length, page =>
+            Mint.Issue(pages[page].First, pages[page].Count)
+        );
     }
 
     public async Task TransferAsync()
@@ -102,7 +107,11 @@ internal sealed class TransferLoad(PbftClient client, int count)
         {
             var history = await client.GetHistoryAsync<IWallet>($"{key}", new() { Limit = 1 });
             Audit.Expect($"length of the history of {key}", wallet.Changes, history.Entries[0].Number);
-            var found = await client.FindKeysAsync<IWallet>(nameof(Wallet.Units), ValueRange.Of(wallet.Units), limit: 1000);
+            var found = await client.FindKeysAsync<IWallet>(
+                nameof(Wallet.Units),
+                ValueRange.Of(wallet.Units),
+                limit: 1000
+            );
             if (wallet.Units != Wallet.OpeningUnits) // too many wallets have that balance for one page
                 Audit.Expect($"number of index entries of {key}", 1, found.Keys.Count(other => other == $"{key}"));
         }

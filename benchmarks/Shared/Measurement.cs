@@ -22,12 +22,6 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The processor time of the load process for each call, in seconds; 0 if not measured.</summary>
     public double ClientTime { get; init; }
 
-    /// <summary>
-    /// The processor time for each call of the busiest thread that runs a replica's protocol, in seconds; 0 if not
-    /// measured.
-    /// </summary>
-    public double NodeThreadTime { get; init; }
-
     /// <summary>The bytes on loopback for each call, divided by the number of servers; 0 if not measured.</summary>
     public double SentBytes { get; init; }
 
@@ -72,7 +66,6 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
             CatchUp = MedianOf(rounds.Select(static round => round.CatchUp)),
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
             ClientTime = MedianOf(rounds.Select(static round => round.ClientTime)),
-            NodeThreadTime = MedianOf(rounds.Select(static round => round.NodeThreadTime)),
             SentBytes = MedianOf(rounds.Select(static round => round.SentBytes)),
             Switches = MedianOf(rounds.Select(static round => round.Switches)),
             // Few rounds contain a compaction, so a median would leave out the bytes that compactions write.

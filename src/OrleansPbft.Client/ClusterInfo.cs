@@ -42,6 +42,7 @@ public sealed class ClusterInfo
             SessionWindow = options.SessionWindow,
             MaxRequestBytes = options.MaxRequestBytes,
             MaxResultBytes = options.MaxResultBytes,
+            MaxSessionReplyBytes = options.MaxSessionReplyBytes,
             MaxOperationsPerRequest = options.MaxOperationsPerRequest,
             MaxBatchBytes = Math.Max(options.MaxBatchBytes, options.MaxRequestBytes),
         };
@@ -278,10 +279,10 @@ public sealed class ClusterInfo
             MaxResultBytes = document.MaxResultBytes,
             MaxOperationsPerRequest = document.MaxOperationsPerRequest,
             MaxBatchBytes = Math.Clamp(document.MaxRequestBytes, 1 << 20, 128 << 20),
-            // The document lacks the next two limits. Use their largest values, so that they pass the validation below.
-            MaxSessionReplyBytes = 256 << 20,
-            MaxPendingBytes = int.MaxValue,
+            MaxPendingBytes = int.MaxValue, // the document lacks this limit, which only replicas apply
         };
+        // It also lacks the size of the reply cache, which limits the requests in flight. So assume a small cache.
+        options.MaxSessionReplyBytes = (int)Math.Min(256 << 20, 4L * options.MaxReplyResultBytes);
         return options.Problems() is { Count: > 0 } problems
             ? throw new InvalidDataException(string.Join(' ', problems))
             : new(membership, options, document.Service);

@@ -54,8 +54,8 @@ internal interface IReplicaState
 
     // LeaderUpdater
 
-    /// <summary>True if this replica's leader has sent a draft in this view, for a slot that is not executed yet.</summary>
-    bool HasUnexecutedDraft { get; }
+    /// <summary>How far the last draft has come that this replica's leader has sent in this view.</summary>
+    DraftPhase LastDraft { get; }
 
     // Checkpointer
 

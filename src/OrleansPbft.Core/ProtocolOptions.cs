@@ -76,9 +76,9 @@ public sealed record ProtocolOptions
 
     /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
     /// <value>
-    /// 1 MiB by default. At least twice <see cref="MaxResultBytes"/>, and at most 256 MiB.
+    /// 8 MiB by default. At least twice <see cref="MaxResultBytes"/>, and at most 256 MiB.
     /// </value>
-    public int MaxSessionReplyBytes { get; set; } = 1 << 20;
+    public int MaxSessionReplyBytes { get; set; } = 8 << 20;
 
     /// <summary>The most operations in one request.</summary>
     /// <value>1,024 by default; 1 to 65,535.</value>
@@ -233,7 +233,7 @@ public sealed record ProtocolOptions
     /// reached, requests are deferred until after the next checkpoint. That bounds the memory of the changes. All
     /// replicas must use the same value, so only tests lower it.
     /// </summary>
-    internal int MaxChangedWeight { get; init; } = 32 << 20;
+    internal int MaxChangedWeight { get; init; } = 24 << 20;
 
     /// <summary>
     /// <see cref="MaxChangedWeight"/> is checked only when a batch begins. This higher limit is checked before each

@@ -155,7 +155,7 @@ internal sealed class Replica : IReplicaState
 
     bool IReplicaState.HasTermEnded => _pacemaker.HasTermEnded;
 
-    bool IReplicaState.HasUnexecutedDraft => _leader.HasUnexecutedDraft;
+    DraftPhase IReplicaState.LastDraft => _leader.LastDraft;
 
     bool IReplicaState.IsDiverged => _checkpointer.IsDiverged;
 
@@ -420,7 +420,7 @@ internal sealed class Replica : IReplicaState
                 break;
             case InputKind.LeaderReplaced:
                 _leader.OnLeaderReplaced();
-                _requests.OnPrimaryChanged(); // hands the new leader every waiting request that is not proposed yet
+                _requests.EnqueueUnproposed(); // hands the new leader every waiting request that is not proposed yet
                 break;
             case InputKind.Gone:
                 _pacemaker.OnGone(input.Peer);
@@ -486,6 +486,9 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.Resigning:
                 _leader.OnResigning();
                 break;
+            case ReplicaEvent.Resigned:
+                _requests.OnResigned();
+                break;
             case ReplicaEvent.ViewEnded ended:
                 _viewChanger.StartViewChange(ended.Next);
                 break;
@@ -502,7 +505,7 @@ internal sealed class Replica : IReplicaState
             case ReplicaEvent.ViewEntered:
                 _pacemaker.OnViewEntered();
                 _leader.OnViewEntered();
-                _requests.OnPrimaryChanged();
+                _requests.OnViewEntered();
                 _batchFetcher.OnViewEntered();
                 _synchronizer.ResetBackOff();
                 break;

@@ -28,6 +28,9 @@ internal abstract record ReplicaEvent
     /// <summary>This replica is the primary, and gives up its view once its last draft is executed.</summary>
     public sealed record Resigning : ReplicaEvent;
 
+    /// <summary>This replica has given up the view that it leads.</summary>
+    public sealed record Resigned : ReplicaEvent;
+
     /// <summary>This replica begins to try the calls of the primary's draft for the next sequence number.</summary>
     public sealed record TrialStarted : ReplicaEvent;
 

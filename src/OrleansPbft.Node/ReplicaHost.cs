@@ -59,6 +59,7 @@ internal sealed class ReplicaHost : IDisposable
             Wake = resources.Wake,
             ServiceThread = resources.ServiceThread,
             RunInBackground = resources.RunInBackground,
+            RunAtLowPriority = resources.RunAtLowPriority,
             EnvelopesPerIteration = resources.EnvelopesPerIteration,
             VerifiesInParallel = resources.VerifiesInParallel,
         };

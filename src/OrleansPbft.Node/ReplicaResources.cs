@@ -20,6 +20,9 @@ internal sealed record ReplicaResources
     /// <inheritdoc cref="LoopContext.RunInBackground"/>
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
+    /// <inheritdoc cref="LoopContext.RunAtLowPriority"/>
+    public Action<Action>? RunAtLowPriority { get; init; }
+
     /// <summary>Runs trials and reads of grains; null to run them like other jobs, with no time limit.</summary>
     public IServiceThread? ServiceThread { get; init; }
 

@@ -114,15 +114,17 @@ internal sealed class OrderedStore
     /// <exception cref="InvalidOperationException">The key has a prefix that is still being deleted.</exception>
     public Row Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        Row.RequireFit(key, value);
-        if (HiddenPrefixOf(key) is not null)
-            throw new InvalidOperationException(
-                "The prefix of this key is being deleted. New entries need another one."
-            );
-        BytesWritten += key.Length + value.Length;
-        var entry = new Row(key, Revision + 1, value);
+        var entry = CreateEntry(key, value);
         Apply(entry);
         return entry;
+    }
+
+    /// <summary>Like <see cref="Put"/>, for a key that is known to have no entry (<see cref="StateTable.Insert"/>).</summary>
+    /// <inheritdoc cref="Put" path="/exception"/>
+    public void Insert(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        _table.Insert(CreateEntry(key, value));
+        Revision++;
     }
 
     /// <summary>Deletes an entry, and returns the version that it had; null if there is none.</summary>
@@ -223,14 +225,14 @@ internal sealed class OrderedStore
             (_mayHaveHidden, _withoutHidden) = (true, EmptyRanges.None);
     }
 
+    /// <summary>True if a key cannot be written yet, because of <see cref="DeletePrefix"/>.</summary>
+    public bool IsHidden(ReadOnlySpan<byte> key) => HiddenPrefixOf(key) is not null;
+
     /// <summary>Returns the range of the hidden prefix that covers a key, or null if the key is visible.</summary>
     /// <remarks>
     /// The search is not charged to the operation, or one client's deletions could exhaust the work budget of other
     /// clients. Uncharged work must be rare, so the whole gap between two hidden prefixes is cached after one search.
     /// </remarks>
-    /// <summary>True if a key cannot be written yet, because of <see cref="DeletePrefix"/>.</summary>
-    public bool IsHidden(ReadOnlySpan<byte> key) => HiddenPrefixOf(key) is not null;
-
     private KeyRange? HiddenPrefixOf(ReadOnlySpan<byte> key)
     {
         if (!_mayHaveHidden || _withoutHidden.Contains(key))
@@ -248,6 +250,17 @@ internal sealed class OrderedStore
     {
         var first = _table.ScanUncounted(marks, isDescending).Cast<Row?>().FirstOrDefault();
         return first is { } mark ? KeyRange.OfPrefix(mark.KeySpan[1..]) : null;
+    }
+
+    private Row CreateEntry(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    {
+        Row.RequireFit(key, value);
+        if (HiddenPrefixOf(key) is not null)
+            throw new InvalidOperationException(
+                "The prefix of this key is being deleted. New entries need another one."
+            );
+        BytesWritten += key.Length + value.Length;
+        return new(key, Revision + 1, value);
     }
 
     private Row? Apply(Row change)

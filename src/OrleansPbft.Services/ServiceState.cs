@@ -146,6 +146,16 @@ internal sealed class ServiceState(OrderedStore store, Action<long>? onUnseenByt
             DeleteParts(bytes, part);
     }
 
+    /// <summary>Like <see cref="PutBytes"/>, for a key that is known to have no value (<see cref="StateTable.Insert"/>).</summary>
+    /// <inheritdoc cref="PutBytes" path="/exception"/>
+    public void InsertBytes(string key, ReadOnlySpan<byte> value)
+    {
+        if (value.Length > PartBytes)
+            PutBytes(key, value);
+        else
+            store.Insert(BytesOf(key, stackalloc byte[ShortKeyBytes]), value);
+    }
+
     /// <summary>
     /// Rejects a name with an unpaired surrogate. UTF-8 would replace the surrogate with U+FFFD, so two different names
     /// would collide.

@@ -148,7 +148,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
             "--option",
             "MaxResultBytes=3000000",
             "--option",
-            "MaxSessionReplyBytes=6000000"
+            "MaxSessionReplyBytes=12000000"
         );
 
         await federation.SettledAsync();

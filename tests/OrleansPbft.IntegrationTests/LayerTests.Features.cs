@@ -96,12 +96,12 @@ public sealed partial class LayerTests
     {
         const string Expected = """
             BatchFeature CallIdSweeper ClassPeriod ClientDirectory EventEraser EventErasure EventLog EventSegment
-            EventSegments FairQueue GrainOutcomeApplier GrainPath GrainScan HeldBacklog HeldHead HeldWork
-            HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog IndexFill
-            IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan OneWayCall
-            OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder ReminderClock
-            Reminders ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem StreamPath
-            Subscriptions UpgradePoll WorkOrigin WorkScheduler
+            EventSegments FairQueue GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan HeldBacklog
+            HeldHead HeldWork HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog
+            IndexDrop IndexFill IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan
+            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder
+            ReminderClock Reminders ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem
+            StreamPath Subscriptions UpgradePoll WorkOrigin WorkScheduler
             """;
         using var module = Read("ReplicatedGrains");
         var folders = FoldersOfTypes("ReplicatedGrains");

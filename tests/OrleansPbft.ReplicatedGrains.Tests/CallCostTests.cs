@@ -14,6 +14,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 public sealed class CallCostTests
 {
     private const int Calls = 64;
+    private const double Headroom = 1.15; // for code that the JIT compiler has not optimized yet, and for empty pools
 
     private CostedReplica Replica =>
         field ??= new(hasLedger: false, typeof(CostedAccount), typeof(CostedBranch), typeof(CostedOrder));
@@ -35,16 +36,16 @@ public sealed class CallCostTests
 
     /// <summary>The budgets are for one payment, with its share of one read of each other client.</summary>
     [Theory]
-    [InlineData(Features.None, 1.2, 2.1, 0.02, 210, 10_300)]
-    [InlineData(Features.Ledger, 1.2, 2.1, 0.02, 210, 10_800)]
-    [InlineData(Features.CallIds, 2.2, 3.1, 0.05, 290, 12_900)]
-    [InlineData(Features.Users, 2.4, 2.1, 0.05, 210, 12_900)]
-    [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 10_300)]
-    [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 15_700)]
-    [InlineData(Features.History, 3.2, 4.1, 0.02, 390, 15_300)]
-    [InlineData(Features.Index, 3.3, 5.1, 0.03, 300, 12_200)]
-    [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 16_500)]
-    [InlineData(Features.All, 8.7, 9.3, 0.1, 960, 35_500)]
+    [InlineData(Features.None, 1.2, 2.1, 0.02, 210, 11_600)]
+    [InlineData(Features.Ledger, 1.2, 2.1, 0.02, 210, 12_100)]
+    [InlineData(Features.CallIds, 2.2, 3.1, 0.05, 290, 15_800)]
+    [InlineData(Features.Users, 2.4, 2.1, 0.05, 210, 14_600)]
+    [InlineData(Features.SecondClient, 1.2, 2.1, 0.02, 210, 11_600)]
+    [InlineData(Features.Events, 2.3, 3.2, 0.02, 420, 17_100)]
+    [InlineData(Features.History, 2.2, 4.1, 0.02, 400, 18_000)]
+    [InlineData(Features.Index, 3.1, 5.1, 0.03, 300, 14_900)]
+    [InlineData(Features.Projection, 1.3, 2.1, 0.02, 320, 18_500)]
+    [InlineData(Features.All, 6.7, 8.3, 0.1, 960, 42_800)]
     public void A_payment_with_features_stays_within_its_budgets(
         Features features,
         double rowsRead,
@@ -55,7 +56,6 @@ public sealed class CallCostTests
     )
     {
         const int Payments = 256;
-        const double Headroom = 1.15; // for code that the JIT compiler has not optimized yet, and for empty pools
         var replica = new CostedReplica(features.HasFlag(Features.Ledger), AccountWith(features), typeof(CostedBranch));
         replica.Write([
             GrainCall.SetRoles($"{CostedReplica.Caller}", "server", []).Encode(),
@@ -109,13 +109,48 @@ public sealed class CallCostTests
         }
     }
 
-    /// <summary>The counts are for 64 calls together. An index's new listing cannot be predicted.</summary>
+    /// <summary>The benchmarks' transfer: two grains with histories and an index, an event, and a call id.</summary>
+    /// <remarks>
+    /// Each grain writes its record, its metadata, an entry, and an old and a new listing. It looks up all but the entry
+    /// and the new listing. The event and the id take a row each.
+    /// </remarks>
+    [Fact]
+    public void A_transfer_writes_12_rows_and_looks_up_8()
+    {
+        const int Transfers = 128;
+        var replica = new CostedReplica(hasLedger: true, typeof(CostedWallet));
+        replica.Write(Prepare(round: 0));
+        replica.Restart();
+        replica.Write(Prepare(round: 1));
+        replica.Restart();
+        var transfers = Prepare(round: 2);
+
+        var cost = replica.Measure(Transfers, () => replica.Write(transfers));
+
+        TestContext.Current.TestOutputHelper!.WriteLine($"{cost}");
+        Assert.InRange(cost.RowsWritten, 12, 12.3);
+        Assert.InRange(cost.RowsRead, 8, 8.3);
+        Assert.InRange(cost.AllocatedBytes, 0, Headroom * 38_200);
+
+        static ReadOnlyMemory<byte>[] Prepare(int round) =>
+            [
+                .. from wallet in Enumerable.Range(0, Transfers)
+                let transfer = ExecutedGrains.CallOf<CostedWallet>(
+                    nameof(ICostedWallet.Transfer),
+                    (long)Transfers + wallet,
+                    5
+                )
+                select (transfer with { Key = $"{wallet}", Id = $"{Digest.Of([(byte)wallet, (byte)round])}" }).Encode(),
+            ];
+    }
+
+    /// <summary>The counts are for 64 calls together.</summary>
     [Theory]
     [InlineData(Features.None, 1)]
     [InlineData(Features.CallIds, 2)]
     [InlineData(Features.Events, 3)]
     [InlineData(Features.History, 1)]
-    [InlineData(Features.Index, 17)]
+    [InlineData(Features.Index, 1)]
     public void The_rows_that_the_features_of_a_call_need_are_prefetched(Features features, int rowsOfAllCalls)
     {
         var replica = new CostedReplica(hasLedger: false, AccountWith(features), typeof(CostedBranch));
@@ -354,6 +389,29 @@ public sealed class CallCostTests
     }
 
     public sealed record Paid(int Amount);
+
+    public interface ICostedWallet : IReplicatedGrain, IGrainWithIntegerKey
+    {
+        Task Transfer(long receiver, int units);
+
+        Task Receive(int units);
+    }
+
+    [KeepHistory, AllowRead(GrainData.Events)]
+    private sealed class CostedWallet : ReplicatedGrain, ICostedWallet
+    {
+        [Indexed]
+        public long Units { get; private set; }
+
+        public async Task Transfer(long receiver, int units)
+        {
+            Units -= units;
+            await GrainFactory.GetGrain<ICostedWallet>(receiver).Receive(units);
+            Publish(new Paid(units));
+        }
+
+        public Task Receive(int units) => Task.FromResult(Units += units);
+    }
 
     [AllowRead(GrainData.Events)]
     private class PublishingAccount : CostedAccount

@@ -9,7 +9,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>What an average call has cost a <see cref="CostedReplica"/>.</summary>
-/// <param name="RowsRead">The rows that were requested from the storage, whether or not they exist.</param>
+/// <param name="RowsRead">The rows that were requested from the storage, whether or not they exist, without those that only tests request.</param>
 /// <param name="RowsWritten">The rows that the next checkpoint stores or deletes.</param>
 /// <param name="Scans">The scans that have reached the storage.</param>
 internal sealed record CallCounts(
@@ -76,10 +76,11 @@ internal sealed class CostedReplica
         _storage.Scans = 0;
         _storage.Written.Clear();
         _outcomeBytes = 0;
+        var verified = TableBuffer.VerifiedByThisThread;
         var before = GC.GetAllocatedBytesForCurrentThread();
         run();
         var allocated = GC.GetAllocatedBytesForCurrentThread() - before;
-        double reads = _storage.Reads;
+        double reads = _storage.Reads - (TableBuffer.VerifiedByThisThread - verified);
         double scans = _storage.Scans;
         Restart();
         double written = _storage

@@ -103,7 +103,7 @@ public sealed class RemovalTests
         var old = Issue(typeof(Monthly.Badge), ("a", "flu"));
         var removed = Assert.Single(Preview(old, typeof(Dossier)).Removals);
         Assert.StartsWith("type:Badge deletes 1 grain, such as in Badge/a, ", $"{removed}");
-        Assert.Contains("2 rows of ~history/", removed.Description);
+        Assert.Contains("1 row of ~history/", removed.Description);
         Assert.Contains("not all deleted yet", Assert.Single(Preview(old, typeof(Daily.Badge), removed.Name).Losses));
 
         var hidden = new ReplicatedGrainService(ClassesOf(typeof(Dossier))) { Removals = new([removed.Name]) };

@@ -53,12 +53,12 @@ public sealed class UserRecordTests
 
     [Theory]
     [InlineData(ClientDirectory.Users)]
-    [InlineData(HistoryStore.Prefix)]
-    public async Task An_import_knows_a_user_from_its_record_or_from_a_history(string missingRows)
+    [InlineData(HistoryStore.Prefix, GrainMetadata.Prefix)]
+    public async Task An_import_knows_a_user_from_its_record_or_from_a_history(params string[] missingRows)
     {
         var grains = await WriteForAdaAsync();
 
-        var imported = ImportWithout(missingRows, grains);
+        var imported = ImportWithout(grains, missingRows);
 
         Assert.Contains(
             "MoveUserAsync",
@@ -71,10 +71,10 @@ public sealed class UserRecordTests
     public async Task An_import_marks_a_key_that_has_got_the_name_of_a_user_without_a_move()
     {
         var old = new ReplicatedGrainTester(typeof(Dossier));
-        old.Import(Without(ClientDirectory.Users, await WriteForAdaAsync()));
+        old.Import(Without(await WriteForAdaAsync(), ClientDirectory.Users));
         var ada = old.SignInAs("ada@bank");
 
-        var imported = ImportWithout(ClientDirectory.Users, old);
+        var imported = ImportWithout(old, ClientDirectory.Users);
 
         imported.Client = ada;
         Assert.True((await imported.GetOwnRolesAsync(TestContext.Current.CancellationToken))!.IsMovedFromServer);
@@ -89,13 +89,13 @@ public sealed class UserRecordTests
         return grains;
     }
 
-    private static string Without(string rows, ReplicatedGrainTester grains) =>
-        string.Join('\n', grains.Export().Split('\n').Where(line => !line.Contains(rows, StringComparison.Ordinal)));
+    private static string Without(ReplicatedGrainTester grains, params string[] rows) =>
+        string.Join('\n', grains.Export().Split('\n').Where(line => !rows.Any(line.Contains)));
 
-    private static ReplicatedGrainTester ImportWithout(string rows, ReplicatedGrainTester grains)
+    private static ReplicatedGrainTester ImportWithout(ReplicatedGrainTester grains, params string[] rows)
     {
         var imported = new ReplicatedGrainTester(typeof(Dossier));
-        imported.Import(HistoryStorageTests.Import(typeof(Dossier), Without(rows, grains)));
+        imported.Import(HistoryStorageTests.Import(typeof(Dossier), Without(grains, rows)));
         return imported;
     }
 }

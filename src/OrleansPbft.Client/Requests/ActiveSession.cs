@@ -7,11 +7,14 @@ namespace OrleansPbft.Client;
 /// </summary>
 internal sealed class ActiveSession(ClientSession machine)
 {
-    private readonly List<long> _shared = []; // the ascending numbers of the shareable requests in flight
+    private readonly List<OpenRequest> _shared = []; // the shareable requests in flight, in ascending order
 
     public ClientSession Machine => machine;
 
     public Dictionary<long, OpenRequest> InFlight { get; } = [];
+
+    /// <summary>When the oldest and the newest unanswered shareable requests began. Ask only if there is such a request.</summary>
+    public (Instant Oldest, Instant Newest) Began => (_shared[0].Calls[0].TakenAt, _shared[^1].Calls[0].TakenAt);
 
     /// <summary>True if another request may begin.</summary>
     /// <param name="window">
@@ -19,7 +22,7 @@ internal sealed class ActiveSession(ClientSession machine)
     /// shareable if several calls may be combined in it.
     /// </param>
     public bool HasRoom(int window) =>
-        machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest < window);
+        machine.CanBegin && (_shared is not [var oldest, ..] || machine.NextNumber - oldest.Number < window);
 
     public void Add(OpenRequest request, bool isShared)
     {
@@ -27,13 +30,13 @@ internal sealed class ActiveSession(ClientSession machine)
             call.Request = request;
         InFlight.Add(request.Number, request);
         if (isShared)
-            _shared.Add(request.Number);
+            _shared.Add(request);
     }
 
     public void Remove(OpenRequest request)
     {
         InFlight.Remove(request.Number);
-        _shared.Remove(request.Number);
+        _shared.Remove(request);
         request.Waiting = 0;
         foreach (var call in request.Calls)
             call.Request = null;

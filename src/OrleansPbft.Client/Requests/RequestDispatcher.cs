@@ -14,11 +14,15 @@ namespace OrleansPbft.Client;
 /// </remarks>
 internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 {
+    /// <summary>The shortest time between two requests beyond the <see cref="Window"/>. Each costs a signature and its verification.</summary>
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(15);
+
     private readonly Lock _gate = new(); // guards everything below
     private readonly CallQueue<PendingCall> _queue;
     private readonly CallErrors _errors;
     private readonly CallSpans _spans = new();
     private readonly DeadlineTimer _timer;
+    private readonly DeadlineTimer _pacer;
     private readonly SessionIdSource _sessionIds;
 
     // New requests use the last session. An earlier session stays in the list while it has requests in flight.
@@ -27,6 +31,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     private volatile ClientContext _context;
     private ClientSessionOptions _sessionOptions;
     private (ClientContext? Context, SessionId Session) _routed; // the last session that all replicas were told of
+    private TimeSpan _latency; // a moving average; zero before the first answer
     private bool _isDisposed;
 
     public RequestDispatcher(ClientContext context, SlowUsers slowUsers)
@@ -40,6 +45,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             MaxRetransmitAfter = context.Options.MaxRetransmitAfter,
         };
         _timer = new(context.Time, OnTimer);
+        _pacer = new(context.Time, OnPaced);
         _queue = new(() => _context, _gate, _timer, slowUsers, isRead: false, OnResumed);
         _errors = new(() => _context);
         _sessionIds = new(context.Protocol.MaxSessionLifetime);
@@ -61,14 +67,14 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// combine several calls. The window is normally 2, so that concurrent calls accumulate into large requests, and up
     /// to 4 while the queue is long.
     /// </summary>
-    /// <remarks>
-    /// The window grows beyond 2 only as far as a replica's reply cache holds results of the maximum size. Otherwise
-    /// the large results of some callers could evict the result of another caller.
-    /// </remarks>
-    private int Window =>
-        _queue.IsNearlyFull
-            ? Math.Clamp(_context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxReplyResultBytes, 2, 4)
-            : 2;
+    private int Window => _queue.IsNearlyFull ? Math.Min(4, MaxWindow) : 2;
+
+    /// <summary>
+    /// How many results of the maximum size a replica's reply cache holds. With a larger window, the large results of
+    /// some callers could evict the result of another caller.
+    /// </summary>
+    private int MaxWindow =>
+        Math.Max(2, _context.Protocol.MaxSessionReplyBytes / _context.Protocol.MaxReplyResultBytes);
 
     private IEnumerable<OpenRequest> Requests => _sessions.SelectMany(static session => session.InFlight.Values);
 
@@ -248,7 +254,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
 
     public void OnClosed() => FailAll(call => _errors.Closed(call.WasSent));
 
-    public ValueTask DisposeAsync()
+    public async ValueTask DisposeAsync()
     {
         lock (_gate)
             _isDisposed = true;
@@ -257,7 +263,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             call.WasSent
         ));
         _context.Mailbox.Remove(this);
-        return _timer.DisposeAsync();
+        await _pacer.DisposeAsync();
+        await _timer.DisposeAsync();
     }
 
     /// <summary>Turns queued calls into requests while the session's window has room.</summary>
@@ -266,7 +273,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         while (_queue.TryFindTurn(now))
         {
             var session = CurrentSession(now);
-            if (!session.HasRoom(Window))
+            if (!session.HasRoom(Window) && !IsPaced(session, now))
                 return;
             var calls = _queue.Take(now, out var isShared);
             var request = new OpenRequest(session, session.Machine.Begin(now, _effects), calls);
@@ -274,6 +281,32 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
             TakeEffects(session, now, resend: null);
             if (authenticatedByCaller?.Request != request)
                 ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+        }
+    }
+
+    /// <summary>Returns true if a request may begin beyond the <see cref="Window"/> now, or else sets the timer.</summary>
+    /// <remarks>
+    /// At a distant cluster, a call would wait for several message delays until the window opens. So further requests
+    /// leave at even intervals (ADR 0094). They stop while answers are overdue, so that an outage leaves few calls with an
+    /// unknown outcome.
+    /// </remarks>
+    private bool IsPaced(ActiveSession session, Instant now)
+    {
+        if (!session.HasRoom(MaxWindow) || now.Since(session.Began.Oldest) >= 2 * _latency)
+            return false;
+        var due = session.Began.Newest.Plus(TimeSpans.Max(MinInterval, _latency * 1.5 / MaxWindow));
+        if (due > now)
+            _pacer.FireBy(due, now);
+        return due <= now;
+    }
+
+    private void OnPaced()
+    {
+        lock (_gate)
+        {
+            _pacer.Reset();
+            if (!_isDisposed && !_queue.IsPaused)
+                StartRequests(_context.Now);
         }
     }
 
@@ -419,6 +452,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         machine.OnReply(now, reply, _effects);
         if (TakeEffects(session, now, resend: null) is { } accepted)
         {
+            _latency += (now.Since(request.Calls[0].TakenAt) - _latency) / 4;
             session.Remove(request);
             Complete(request, accepted, now);
             DropIfDrained(session);

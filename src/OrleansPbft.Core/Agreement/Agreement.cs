@@ -117,7 +117,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Handles a PREPARE or a COMMIT.</summary>
     public void OnVote(in Vote vote)
     {
-        if (!IsCurrent(vote.View, vote.Sequence, vote.Sender))
+        if (TryCountLateCommit(vote) || !IsCurrent(vote.View, vote.Sequence, vote.Sender))
             return;
         // The primary's PRE-PREPARE is its vote. Counting a PREPARE too would count the primary twice, and a batch
         // could be prepared with less than a quorum of distinct replicas.
@@ -469,13 +469,43 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
         // A quorum of COMMITs makes the batch final, whether or not we voted for it: the quorum of any later view
         // change includes a correct sender of one of these COMMITs.
         if (slot.Committed is null && slot.FindCommitted(Cluster.Quorum) is { } batch)
+            Commit(slot, batch, View);
+    }
+
+    /// <summary>Counts a COMMIT for a batch that this replica had prepared when it left the batch's view.</summary>
+    /// <remarks>
+    /// A quorum of COMMITs of one view makes a batch final, whenever they arrive. So a planned view change can overlap
+    /// with the last phase of the view's last batch (ADR 0094). This replica casts no vote in the old view.
+    /// </remarks>
+    private bool TryCountLateCommit(in Vote vote)
+    {
+        if (
+            vote.Phase != VotePhase.Commit
+            || vote.View >= View
+            || Log.Find(vote.Sequence) is not { Committed: null, LastPrepared: { } prepared } slot
+            || (prepared.View, prepared.Digest) != (vote.View, vote.Digest)
+            || slot.LateCommits.Contains(vote.Sender)
+        )
+            return false;
+        slot.LateCommits = slot.LateCommits.With(vote.Sender);
+        if (slot.LateCommits.Count >= Cluster.Quorum && slot.FindBatch(vote.Digest) is { } batch)
         {
-            slot.Committed = batch;
-            // Recovery needs the batch's contents. If we never accepted the batch, no earlier journal record has them.
-            var contents = slot.HasAccepted(batch.Digest) ? null : new PrePrepare(View, slot.Sequence, batch, Primary);
-            Emit(Effect.Persist(JournalRecordKind.Committed, View, slot.Sequence, batch.Digest, contents));
-            Report(ProtocolEventKind.Committed, slot.Sequence, batch.Digest);
+            Commit(slot, batch, vote.View);
+            Advance(slot);
         }
+
+        return true;
+    }
+
+    private void Commit(Slot slot, Batch batch, View view)
+    {
+        slot.Committed = batch;
+        // Recovery needs the batch's contents. If we never accepted the batch, no earlier journal record has them.
+        var contents = slot.HasAccepted(batch.Digest)
+            ? null
+            : new PrePrepare(view, slot.Sequence, batch, Cluster.PrimaryOf(view));
+        Emit(Effect.Persist(JournalRecordKind.Committed, view, slot.Sequence, batch.Digest, contents));
+        Emit(Effect.Report(ProtocolEventKind.Committed, view, slot.Sequence, batch.Digest));
     }
 
     /// <summary>Sends a PREPARE or a COMMIT, at most once for each slot, phase and view.</summary>

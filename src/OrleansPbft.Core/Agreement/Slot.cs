@@ -46,6 +46,9 @@ internal sealed class Slot(ClusterSize cluster)
     /// </summary>
     public LogEntry? LastPrepared { get; private set; }
 
+    /// <summary>Who has sent a COMMIT for <see cref="LastPrepared"/>. It is up to date only once that entry's view has ended.</summary>
+    public ReplicaSet LateCommits { get; set; }
+
     /// <summary>
     /// This slot's entries in the pre-prepared set: the last few accepted digests, each with the latest view in which
     /// it was accepted.
@@ -105,6 +108,8 @@ internal sealed class Slot(ClusterSize cluster)
     {
         if (Committed is not null)
             _batches.Clear();
+        if (IsPrepared && LastPrepared is { } prepared)
+            LateCommits = Commits.For(prepared.Digest);
         Proposal = null;
         Buffered = null;
         Reproposed = null;

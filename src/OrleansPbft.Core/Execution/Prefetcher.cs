@@ -20,10 +20,13 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
     /// <summary>How many keys RocksDB looks up together.</summary>
     public const int KeysPerRead = 32;
 
+    /// <summary>With fewer misses than one in so many look-ups, predicting the keys costs more than it saves.</summary>
+    private const int LookupsPerMiss = 4;
+
     private readonly List<(SequenceNumber Sequence, Job Job)> _jobs = [];
     private SequenceNumber _lastSeen;
     private SequenceNumber _activeUntil;
-    private long _misses;
+    private (long Lookups, long Misses) _counted;
 
     public bool IsLoading(SequenceNumber sequence)
     {
@@ -104,8 +107,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         foreach (var keys in rounds)
         {
             // Neighbouring keys share the storage's blocks of filters and indexes.
-            var missing = keys.Where(key => key.Length is > 0 and <= Row.MaxKeyBytes && cache.Find(key) is null)
-                .ToArray();
+            var missing = keys.Where(key => key.Length is > 0 and <= Row.MaxKeyBytes && !cache.Contains(key)).ToArray();
             Array.Sort(missing, static (left, right) => left.SequenceCompareTo(right));
             foreach (var chunk in missing.Chunk(KeysPerRead))
             {
@@ -132,10 +134,14 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
     {
         if (batch.Requests.Sum(static request => request.Operations.Length) < Options.MinPrefetchedRows)
             return false;
-        var misses = state.Caches.Sum(static cache => cache.Misses);
-        if (misses - _misses >= Options.MinPrefetchedRows)
+        var counts = (
+            Lookups: state.Caches.Sum(static cache => cache.Counts.Lookups),
+            Misses: state.Caches.Sum(static cache => cache.Counts.Misses)
+        );
+        var (lookups, misses) = (counts.Lookups - _counted.Lookups, counts.Misses - _counted.Misses);
+        if (misses >= Math.Max(Options.MinPrefetchedRows, lookups / LookupsPerMiss))
             _activeUntil = sequence.Plus(MaxJobs); // several proposals may arrive before another row is read
-        _misses = misses;
+        _counted = counts;
         return sequence <= _activeUntil;
     }
 

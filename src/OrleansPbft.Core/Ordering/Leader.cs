@@ -33,6 +33,8 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private bool _isResigning;
     private SequenceNumber _next;
     private SequenceNumber _lastProposed; // in this view
+    private SequenceNumber _lastEndorsed; // the last proposal of this view that was a draft
+    private SequenceNumber _highestPrepared;
     private SequenceNumber _lastExecuted;
     private SequenceNumber _stableCheckpoint;
     private SequenceNumber _requestedCheckpoint;
@@ -101,6 +103,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             _draftOrder.OnEndorsed(endorsed, _services);
             if (_now.Since(_draftedAt) >= 2 * TimeLimits.TrialSlice)
                 _lastSlow = _next;
+            _lastEndorsed = _next;
             Propose(endorsed, output);
         }
 
@@ -163,7 +166,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             if (update.View != _view || update.NextSequence > _next)
                 _next = update.NextSequence;
             if (update.View != _view)
-                _lastProposed = SequenceNumber.Zero;
+                _lastProposed = _lastEndorsed = SequenceNumber.Zero;
             _view = update.View;
             _viewBeganAt = _now;
             _leads = update.IsPrimary;
@@ -179,6 +182,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
         }
 
         _lastExecuted = SequenceNumber.Max(_lastExecuted, update.LastExecuted);
+        _highestPrepared = SequenceNumber.Max(_highestPrepared, update.HighestPrepared);
         _stableCheckpoint = SequenceNumber.Max(_stableCheckpoint, update.StableCheckpoint);
         _requestedCheckpoint = SequenceNumber.Max(_requestedCheckpoint, update.RequestedCheckpoint);
         _nullRequested = SequenceNumber.Max(_nullRequested, update.NullRequested);
@@ -279,6 +283,11 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return false;
         if (_queue.Ready >= _options.MaxBatchSize || _queue.ReadyBytes >= _options.MaxBatchBytes)
             return true;
+        // Replicas try a draft only once they have executed the batch before it. A draft that leaves when that batch is
+        // prepared arrives with its COMMITs. An earlier draft would only wait there, without the requests of two delays.
+        if (_lastEndorsed > SequenceNumber.Max(_highestPrepared, _lastExecuted))
+            return false;
+
         var since = _queue.ReadySince;
         var hold = _lastTook < _options.MaxBatchDelay ? _lastTook : _options.MaxBatchDelay;
         if (Math.Max(_queue.Ready, _queue.Expected) >= RequestQueue.BatchCost && _queue.Ready < _sessions.Size)

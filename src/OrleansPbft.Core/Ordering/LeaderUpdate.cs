@@ -31,6 +31,9 @@ internal sealed record LeaderUpdate(
     /// <inheritdoc cref="ReplicatedState.RequestedCheckpoint"/>
     public SequenceNumber RequestedCheckpoint { get; init; }
 
+    /// <inheritdoc cref="IReplicaState.HighestPrepared"/>
+    public SequenceNumber HighestPrepared { get; init; }
+
     /// <inheritdoc cref="IReplicaState.NullRequested"/>
     public SequenceNumber NullRequested { get; init; }
 

@@ -1,5 +1,21 @@
 namespace OrleansPbft.Core;
 
+/// <summary>How far the primary's last draft of this view has come.</summary>
+internal enum DraftPhase
+{
+    /// <summary>Its batch is executed, or there was no draft.</summary>
+    Executed,
+
+    /// <summary>Replicas try its calls.</summary>
+    Open,
+
+    /// <summary>Its batch is proposed. If a view change lost that batch, a second trial would cost little.</summary>
+    Proposed,
+
+    /// <summary>Its batch is proposed, but the draft is so old that a second trial could take long.</summary>
+    Slow,
+}
+
 /// <summary>
 /// Keeps the replica's own <see cref="Leader"/> informed. The leader learns here whether it may propose, and what
 /// became of its proposals.
@@ -14,13 +30,18 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     private View? _divergedIn;
     private View? _resignsIn;
     private SequenceNumber _lastDrafted; // in this view
+    private Instant _draftedAt;
     private LeaderUpdate? _sent;
     private Draft? _draft; // the last draft that was accepted from any leader, with its outcome once that is endorsed
     private List<RequestId>? _evicted;
     private HashSet<RequestId>? _deferred;
 
-    /// <inheritdoc cref="IReplicaState.HasUnexecutedDraft"/>
-    public bool HasUnexecutedDraft => _lastDrafted > Replica.LastExecuted;
+    /// <inheritdoc cref="IReplicaState.LastDraft"/>
+    public DraftPhase LastDraft =>
+        _lastDrafted <= Replica.LastExecuted ? DraftPhase.Executed
+        : Replica.FindSlot(_lastDrafted)?.Proposal is null ? DraftPhase.Open
+        : Now.Since(_draftedAt) < Options.RequestTimeout / 4 ? DraftPhase.Proposed
+        : DraftPhase.Slow;
 
     /// <summary>The draft for the next proposal; null if no leader has sent such a draft.</summary>
     private Draft? OpenDraft => _draft?.View == Replica.View && _draft.Sequence == _nextUnused ? _draft : null;
@@ -80,7 +101,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
         }
 
         (_nextUnused, _draft) = (next, open);
-        _lastDrafted = open?.Sequence ?? _lastDrafted;
+        if (open is not null && open.Sequence != _lastDrafted)
+            (_lastDrafted, _draftedAt) = (open.Sequence, Now);
         return true;
     }
 
@@ -129,7 +151,8 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             && sent.View == Replica.View
             && sent.IsPrimary == leads
             && (!leads || (sent.LastExecuted == Replica.LastExecuted && sent.StableCheckpoint == LowWatermark))
-            && (!leads || sent.NullRequested >= Replica.NullRequested);
+            && (!leads || sent.NullRequested >= Replica.NullRequested)
+            && (!leads || sent.HighestPrepared >= _lastDrafted || Replica.HighestPrepared < _lastDrafted);
         if (isKnown && _evicted is null)
             return;
         Invariant.Require(!(_sent?.View > Replica.View), "the leader is told of views in order");
@@ -141,6 +164,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             Services = state.Endorsed,
             Draft = leads ? OpenDraft : null,
             RequestedCheckpoint = state.RequestedCheckpoint,
+            HighestPrepared = Replica.HighestPrepared,
             NullRequested = Replica.NullRequested,
             DefersUntil = state.DefersUntil,
             IsResigning = _resignsIn == Replica.View,

@@ -33,7 +33,8 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
     private readonly View[] _wanted = new View[context.Options.Cluster.Replicas];
     private View _timedView; // the view that the timers run for
     private SuspicionCause _cause; // why this replica suspects the current view
-    private SuspicionCause _resignation; // why this replica resigns as soon as its last draft is executed
+    private SuspicionCause _resignation; // why this replica resigns after its last draft
+    private bool _isLeaderStopped;
     private Instant _repeatAt = Instant.Never;
     private bool _primaryEquivocated;
     private bool _hasViewChangeQuorum;
@@ -157,26 +158,33 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
 
     /// <summary>Gives up the view if this replica leads it. That makes the others suspect it at once.</summary>
     /// <remarks>
-    /// The next view would have to wait for the trial of an open draft, and then repeat it. So the leader stops, and that
-    /// draft is executed first, unless this process is about to end.
+    /// The next view would have to wait for the trial of an open draft, and then repeat it. So the leader stops, and the
+    /// replica resigns when that draft is proposed, unless this process is about to end. The view change then overlaps
+    /// with the votes on the last batch (ADR 0094).
     /// </remarks>
     public void Resign(SuspicionCause cause)
     {
         if (!IsPrimary || !Replica.IsActive || Replica.IsDiverged || HasGivenUp || Cluster.Replicas == 1)
             return;
-        if (hasDrafts && _resignation == SuspicionCause.None)
+        if (hasDrafts && !_isLeaderStopped)
         {
             _resignation = cause;
+
+            // A view change that began now would miss the votes on the proposed batch, so it waits for the next batch.
+            if (cause == SuspicionCause.TermEnded && Replica.LastDraft == DraftPhase.Proposed)
+                return;
+            _isLeaderStopped = true;
             Raise(new ReplicaEvent.Resigning());
         }
 
-        if (Replica.HasUnexecutedDraft && cause != SuspicionCause.PrimaryResigned)
+        if (Replica.LastDraft is DraftPhase.Open or DraftPhase.Slow && cause != SuspicionCause.PrimaryResigned)
             return;
         // The backups see only a resignation and not its cause, so only this replica can report its slow disk.
         if (cause == SuspicionCause.SlowDisk)
             Report(ProtocolEventKind.Suspected, Replica.LastExecuted, about: Self, amount: (long)cause);
         GiveUpBefore(Replica.View.Next, cause);
         _repeatAt = Now;
+        Raise(new ReplicaEvent.Resigned());
     }
 
     public override void Poll()
@@ -299,6 +307,7 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
             return;
         _timedView = Replica.View;
         (_primaryEquivocated, _hasViewChangeQuorum, _resignation) = (false, false, SuspicionCause.None);
+        _isLeaderStopped = false;
         _timers.OnNewView();
     }
 

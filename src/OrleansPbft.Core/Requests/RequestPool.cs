@@ -17,6 +17,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     private readonly PendingRequests _pending = new(context.Options);
     private readonly ForwardQueue _queue = new(repeatAfter: context.Options.RequestTimeout / 2);
+    private ReplicaId? _successor; // from this replica's resignation until the next view begins
     private Instant _nextForwardAt = new(long.MinValue / 2);
 
     public int Count => _pending.Count;
@@ -25,12 +26,15 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
 
     public override Instant NextDue =>
         !MayForward ? Instant.Never
-        : IsPrimary ? _queue.NextDue
+        : Recipient == Self ? _queue.NextDue
         : Instant.Max(_queue.NextDue, _nextForwardAt);
 
     public override bool HasOpenWork => Count > 0;
 
-    private bool MayForward => Count > 0 && Replica.IsActive && !Replica.IsDiverged;
+    private bool MayForward => Count > 0 && (Replica.IsActive || Recipient == _successor) && !Replica.IsDiverged;
+
+    /// <summary>The primary, or the next primary if this replica has resigned.</summary>
+    private ReplicaId Recipient => Replica.IsActive ? _successor ?? Primary : Primary;
 
     /// <summary>Handles a request from its client, or from the replica <paramref name="forwardedBy"/>.</summary>
     /// <remarks>
@@ -82,8 +86,21 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
         }
     }
 
-    /// <summary>Sends all requests to the new primary, except those that its view has proposed already.</summary>
-    public void OnPrimaryChanged()
+    /// <summary>Hands the waiting requests to the next primary now, so that its first batch has them.</summary>
+    public void OnResigned()
+    {
+        _successor = Cluster.PrimaryOf(Replica.View.Next);
+        EnqueueUnproposed();
+    }
+
+    public void OnViewEntered()
+    {
+        _successor = null;
+        EnqueueUnproposed();
+    }
+
+    /// <summary>Sends all requests to the primary again, except those that its view has proposed already.</summary>
+    public void EnqueueUnproposed()
     {
         if (Count == 0)
             return;
@@ -119,11 +136,11 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
     {
         while (NextDue <= Now && _queue.Next(Now) is { Request: var request } pending)
         {
-            Invariant.Require(Replica.IsActive && _pending.Contains(request.Id), "only a pending request is forwarded");
+            Invariant.Require(_pending.Contains(request.Id), "only a pending request is forwarded");
             if (Replica.IsStateDurable && RemoveIfSettled(request))
                 continue;
             _queue.MarkForwarded(pending, Now);
-            if (IsPrimary)
+            if (Recipient == Self)
             {
                 Emit(Effect.Order(request));
                 continue;
@@ -134,7 +151,7 @@ internal sealed class RequestPool(ReplicaContext context) : ReplicaComponent(con
             _nextForwardAt = Instant
                 .Max(_nextForwardAt, Now.Plus(-ForwardPeriod))
                 .Plus(ForwardPeriod * cost / ForwardBurst);
-            Emit(Effect.Relay(Primary, request));
+            Emit(Effect.Relay(Recipient, request));
         }
     }
 

@@ -89,7 +89,7 @@ internal sealed class CheckpointBuilder(
 
         // Hash and sort one range at a time, because the data of one range fits into the processor's cache.
         var rows = new Row[changes.Length];
-        var filled = 0;
+        var (filled, arena) = (0, new RowArena());
         for (var i = 0; i < ranges.Length; i++)
         {
             if (byRange[i] is not { } own)
@@ -97,8 +97,10 @@ internal sealed class CheckpointBuilder(
             ranges[i] = Apply(own, ranges[i]);
             foreach (var change in own)
                 rows[filled++] = change.After;
-            rows.AsSpan(filled - own.Count, own.Count)
-                .Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+            var sorted = rows.AsSpan(filled - own.Count, own.Count);
+            sorted.Sort(static (left, right) => left.KeySpan.SequenceCompareTo(right.KeySpan));
+            foreach (ref var row in sorted)
+                row = arena.Pack(row); // so that each later pass reads its memory in order
         }
 
         return rows;

@@ -17,7 +17,7 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 internal sealed class ReplicatedState
 {
     /// <summary>About how much memory the cache of unchanged rows of one table may take by default.</summary>
-    public const long DefaultCacheBytes = 16 << 20;
+    public const long DefaultCacheBytes = 64 << 20;
 
     private readonly ProtocolOptions _options;
     private readonly IReplicatedService[] _services;

@@ -5,57 +5,72 @@ namespace OrleansPbft.Core;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>All that is cached is true of the current checkpoint, so the cache changes no result. The storage is read
-/// outside the lock, and a row is cached only if the checkpoint is still the same afterwards.</para>
-/// <para>The rows are in two generations. A row that is used moves to the recent generation, and rows are evicted from
-/// the older generation. When that is empty, the two change places. The order of eviction does not depend on hash
-/// codes, so a simulation reads the same rows in every run.</para>
+/// <para>All that is cached is true of the current checkpoint, or is hidden by a change that its <see cref="TableBuffer"/>
+/// still has. So the cache changes no result. The storage is read outside the lock, and a row is cached only if the
+/// checkpoint is still the same afterwards.</para>
+/// <para>Small rows are packed into pages, because an object for each would double their memory and keep the garbage
+/// collector busy. The pages form a queue. When the oldest page is evicted, its rows that were used get a second
+/// chance in the newest. That order does not depend on hash codes, so a simulation reads the same rows in every
+/// run.</para>
 /// </remarks>
 /// <param name="maxBytes">About how much memory the cache may take.</param>
 internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxBytes)
 {
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
-    public const int RowOverheadBytes = 96;
+    public const int RowOverheadBytes = 32;
 
+    /// <summary>A larger row is a page of its own, and is not copied when it is read.</summary>
+    private const int MaxPackedBytes = 1024;
+
+    private readonly int _pageBytes = (int)Math.Min(32 << 10, maxBytes / 16);
     private readonly object _gate = new(); // guards all further fields
+    private readonly HashSet<Slot> _slots = new(new SlotComparer()); // a removal stands for an absent row
+    private readonly Queue<Page> _pages = [];
     private StateSnapshot _checkpoint = checkpoint;
-    private HashSet<Row> _recent = new(Row.ByKey); // a removal stands for an absent row
-    private HashSet<Row> _older = new(Row.ByKey);
-    private HashSet<Row>.Enumerator _victims; // enumerates _older; removals keep an enumerator valid
-    private long _bytes;
+    private Page? _open; // takes the next small row
+    private long _bytesOfPages;
+    private long _freeBytes; // in pages, where rows were removed
+    private long _lookups;
     private long _misses;
 
     public byte Table => table;
 
     public long MaxBytes => maxBytes;
 
-    /// <summary>How many keys were looked up in the checkpoint's rows. Replicas differ in this number.</summary>
-    public long Misses
+    /// <summary>
+    /// How many rows were asked of the cache, and how many were loaded from the checkpoint. Replicas differ in both.
+    /// </summary>
+    public (long Lookups, long Misses) Counts
     {
         get
         {
             lock (_gate)
-                return _misses;
+                return (_lookups, _misses);
         }
     }
 
+    private HashSet<Slot>.AlternateLookup<ReadOnlySpan<byte>> ByKey => _slots.GetAlternateLookup<ReadOnlySpan<byte>>();
+
     public static int MemoryOf(Row row) => row.Encoded.Length + RowOverheadBytes;
 
-    /// <summary>
-    /// Returns a cached row, which is a removal if the key has no row; null if the key is not cached.
-    /// </summary>
+    /// <summary>Returns a cached row, which is a removal if the key has no row; null if the key is not cached.</summary>
     public Row? Find(ReadOnlySpan<byte> key)
     {
         lock (_gate)
         {
-            if (_recent.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row))
-                return row;
-            if (_older.Count == 0 || !_older.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out row))
+            _lookups++;
+            if (!ByKey.TryGetValue(key, out var slot))
                 return null;
-            _older.Remove(row);
-            _recent.Add(row);
-            return row;
+            slot.IsUsed = true;
+            return slot.ToRow();
         }
+    }
+
+    /// <summary>Like <see cref="Find"/>, without a copy of the row.</summary>
+    public bool Contains(ReadOnlySpan<byte> key)
+    {
+        lock (_gate)
+            return ByKey.TryGetValue(key, out var slot) && (slot.IsUsed = true);
     }
 
     /// <summary>Reads a key's row in a checkpoint, and caches the row unless that checkpoint is superseded.</summary>
@@ -75,21 +90,31 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         return bytes;
     }
 
-    /// <summary>Follows the table to its next checkpoint.</summary>
-    /// <param name="changes">All rows in which the two checkpoints differ.</param>
-    public void MoveTo(StateSnapshot next, IEnumerable<RowChange> changes)
+    /// <summary>Follows the table to its next checkpoint. A changed row is out of date until its <see cref="Update"/>.</summary>
+    public void MoveTo(StateSnapshot next)
     {
         lock (_gate)
-        {
             _checkpoint = next;
-            foreach (var (before, after) in changes)
+    }
+
+    /// <summary>Takes one of the changes that have led to the current checkpoint.</summary>
+    public void Update(RowChange change)
+    {
+        // A new row with data stays out. Otherwise growing logs and call ids, which are hardly ever read again, would
+        // displace the rows that are in use. A row that is only a key, as in an index, is read at its removal.
+        var (before, after) = change;
+        var isKept = !after.IsRemoval && (!before.IsRemoval || after.Value.Length <= 1);
+        lock (_gate)
+        {
+            if (ByKey.TryGetValue(after.KeySpan, out var slot))
             {
-                // A new row stays out. Otherwise growing logs and call ids, which are hardly ever read again, would displace
-                // the rows that are in use.
-                Remove(after);
-                if (!before.IsRemoval && !after.IsRemoval)
-                    Add(after);
+                if (isKept && slot.TryOverwrite(after))
+                    return;
+                Remove(slot);
             }
+
+            if (isKept)
+                Add(after);
         }
     }
 
@@ -100,7 +125,7 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
             _misses++;
 
             // Another thread may have loaded the same row meanwhile.
-            if (source == _checkpoint && !_recent.Contains(row) && !_older.Contains(row))
+            if (source == _checkpoint && !ByKey.Contains(row.KeySpan))
                 Add(row);
         }
 
@@ -110,32 +135,119 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
     /// <summary>Adds a row whose key is not cached. The row stays even if it alone exceeds the limit.</summary>
     private void Add(Row row)
     {
-        _bytes += MemoryOf(row);
-        while (_bytes > maxBytes && _recent.Count + _older.Count > 0)
-        {
-            if (_older.Count == 0)
-            {
-                _older.Clear(); // resets the set's free list, so that rows are enumerated in the order of their arrival
-                (_recent, _older) = (_older, _recent);
-                _victims = _older.GetEnumerator();
-            }
-
-            var isEvicted = _victims.MoveNext() && _older.Remove(_victims.Current);
-            Invariant.Require(isEvicted, "the older generation only loses rows");
-            _bytes -= MemoryOf(_victims.Current);
-        }
-
-        _recent.Add(row);
+        while (
+            _bytesOfPages + ((long)_slots.Count * RowOverheadBytes) + MemoryOf(row) > maxBytes
+            && _pages.TryDequeue(out var oldest)
+        )
+            Evict(oldest, keepsAll: false);
+        if (_freeBytes > _bytesOfPages / 3)
+            Evict(_pages.Dequeue(), keepsAll: true);
+        Append(row);
     }
 
-    private void Remove(Row key)
+    private void Append(Row row)
     {
-        if (_recent.TryGetValue(key, out var row))
-            _recent.Remove(row);
-        else if (_older.TryGetValue(key, out row))
-            _older.Remove(row);
-        else
+        var length = row.Encoded.Length;
+        if (length > Math.Min(MaxPackedBytes, _pageBytes / 4))
+        {
+            _slots.Add(new(Enqueue(new() { Large = row.Detach() }), Offset: 0));
             return;
-        _bytes -= MemoryOf(row);
+        }
+
+        if (_open is null || _open.Filled + 1 + length > _pageBytes)
+            _open = Enqueue(new() { Packed = new byte[_pageBytes] });
+        var slot = new Slot(_open, _open.Filled);
+        row.Encoded.CopyTo(_open.Packed.AsSpan(slot.Offset + 1));
+        _open.Filled += 1 + length;
+        _slots.Add(slot);
+    }
+
+    private Page Enqueue(Page page)
+    {
+        _bytesOfPages += page.Memory;
+        _pages.Enqueue(page);
+        return page;
+    }
+
+    /// <summary>Frees a large row at once. The room of a packed row is freed with its page.</summary>
+    private void Remove(Slot slot)
+    {
+        _slots.Remove(slot);
+        _freeBytes += slot.Page.Large is null ? slot.Next.Offset - slot.Offset : 0;
+        _bytesOfPages -= slot.Page.Large?.Encoded.Length ?? 0;
+        slot.Page.Large = null;
+    }
+
+    /// <param name="keepsAll">True to move all rows to the newest page, only to regain the room between them.</param>
+    private void Evict(Page page, bool keepsAll)
+    {
+        _open = _open == page ? null : _open;
+        if (page.Large is not null)
+            Evict(new Slot(page, Offset: 0), keepsAll);
+        for (var slot = new Slot(page, Offset: 0); slot.Offset < page.Filled; slot = slot.Next)
+        {
+            if (_slots.TryGetValue(slot, out var cached) && cached == slot) // otherwise the row was removed or replaced
+                Evict(slot, keepsAll);
+        }
+
+        _bytesOfPages -= page.Memory;
+        _freeBytes -= page.Filled;
+    }
+
+    private void Evict(Slot slot, bool isKept)
+    {
+        Row? used = isKept || slot.IsUsed ? slot.ToRow() : null;
+        Remove(slot);
+        if (used is { } row)
+            Append(row);
+    }
+
+    /// <summary>Either small rows, each after a byte that is 1 if the row was used, or one large row.</summary>
+    private sealed class Page
+    {
+        private const int OverheadBytes = 96;
+
+        /// <summary>The page of a large row has only that row's flag.</summary>
+        public byte[] Packed { get; init; } = [0];
+
+        public int Filled { get; set; }
+
+        public Row? Large { get; set; }
+
+        public int Memory => OverheadBytes + Packed.Length + (Large?.Encoded.Length ?? 0);
+    }
+
+    /// <summary>The place of a cached row.</summary>
+    private readonly record struct Slot(Page Page, int Offset)
+    {
+        public bool IsUsed
+        {
+            get => Page.Packed[Offset] == 1;
+            set => Page.Packed[Offset] = value ? (byte)1 : (byte)0;
+        }
+
+        public ReadOnlySpan<byte> Key => Page.Large is { } large ? large.KeySpan : Row.KeyOf(Bytes);
+
+        public Slot Next => new(Page, Offset + 1 + Row.LengthOf(Bytes));
+
+        private Span<byte> Bytes => Page.Packed.AsSpan(Offset + 1);
+
+        public Row ToRow() => Page.Large ?? Row.CopyOf(Bytes);
+
+        public bool TryOverwrite(Row row) =>
+            Page.Large is null && row.Encoded.Length == Row.LengthOf(Bytes) && row.Encoded.TryCopyTo(Bytes);
+    }
+
+    private sealed class SlotComparer : IEqualityComparer<Slot>, IAlternateEqualityComparer<ReadOnlySpan<byte>, Slot>
+    {
+        public bool Equals(Slot left, Slot right) => Equals(left.Key, right);
+
+        public bool Equals(ReadOnlySpan<byte> key, Slot slot) => key.SequenceEqual(slot.Key);
+
+        public int GetHashCode(Slot slot) => GetHashCode(slot.Key);
+
+        public int GetHashCode(ReadOnlySpan<byte> key) => Row.ByKey.GetHashCode(key);
+
+        public Slot Create(ReadOnlySpan<byte> key) => throw new NotSupportedException("A slot needs a whole row.");
     }
 }

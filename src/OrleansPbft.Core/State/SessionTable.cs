@@ -18,7 +18,7 @@ namespace OrleansPbft.Core;
 internal sealed class SessionTable(ProtocolOptions options)
 {
     /// <summary>The limit of all cached results together, as a multiple of the limit for one session.</summary>
-    private const int FullSessions = 256;
+    private const int FullSessions = 32;
 
     /// <summary>How many sessions one batch releases. It is more than a batch of the default size can open.</summary>
     private const int ReleasedPerBatch = 1024;

@@ -133,6 +133,24 @@ internal sealed class StateTable
         return before;
     }
 
+    /// <summary>Adds a row without a look-up, because another row has proven that its key has none.</summary>
+    /// <remarks>
+    /// A wrong proof would spoil the state's hash at all replicas alike. So tests make the look-up all the same
+    /// (<see cref="TableBuffer.VerifiesInserts"/>).
+    /// </remarks>
+    public void Insert(Row row)
+    {
+        var before = _writes.Find(row.KeySpan);
+        Invariant.Require(
+            before?.IsRemoval ?? !(TableBuffer.VerifiesInserts && _committed?.Verify(row.KeySpan, _lease) is not null),
+            "an inserted key has no row"
+        );
+        Visit(row: null);
+        var absent = before ?? Row.Removal(row.KeySpan);
+        _writes.Add(new(absent, row));
+        OnReplaced(absent, by: row);
+    }
+
     /// <summary>Enumerates rows in either order, once. Later writes do not show.</summary>
     public IEnumerable<Row> Scan(KeyRange keys, bool isDescending = false)
     {

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
@@ -14,12 +15,17 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class TableBuffer
 {
+    /// <summary>Later writes move a checkpoint's changes into the caches, because moving all at once would stop calls for long.</summary>
+    private const int UpdatesPerWrite = 2;
+    private const int MaxUpdatesAtOnce = 4096;
+
     private readonly byte _table;
     private readonly Action? _onDamage;
     private readonly KeyUpperBounds _upperBounds;
     private readonly object _reading = new(); // held during each read, so that a lease can be revoked between two reads
     private ChangedRows _changed = new(); // in the current checkpoint interval
-    private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint is computed
+    private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint and the caches have them
+    private IEnumerator<RowChange>? _uncached; // the rest of the sealed changes, once their checkpoint is the base
     private StateSnapshot _checkpoint;
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
@@ -36,6 +42,13 @@ internal sealed class TableBuffer
         _checkpoint = checkpoint;
         (_, Count, Size, Header) = checkpoint.Header.Tables[table];
     }
+
+    /// <summary>True if <see cref="StateTable.Insert"/> looks up its key. All tests and the simulator set the variable.</summary>
+    public static bool VerifiesInserts { get; } = Environment.GetEnvironmentVariable("PBFT_VERIFY_INSERTS") == "1";
+
+    /// <summary>How many rows this thread has requested from a checkpoint in <see cref="Verify"/>.</summary>
+    [field: ThreadStatic]
+    public static long VerifiedByThisThread { get; private set; }
 
     public RowCache Cache { get; }
 
@@ -69,6 +82,27 @@ internal sealed class TableBuffer
         {
             lease?.RequireValid();
             return _changed.Find(key) ?? GetUnchanged(key);
+        }
+    }
+
+    /// <summary>Like <see cref="Get"/>, but past all caches, which therefore stay as they would be without this check.</summary>
+    public Row? Verify(ReadOnlySpan<byte> key, TableLease? lease)
+    {
+        lock (_reading)
+        {
+            lease?.RequireValid();
+            if ((_changed.Find(key) ?? _sealed.Find(key)) is { } changed)
+                return changed.Result;
+            VerifiedByThisThread++;
+            try
+            {
+                return _checkpoint.Rows.Get(_table, key);
+            }
+            catch (DamagedStateException)
+            {
+                _onDamage?.Invoke();
+                throw;
+            }
         }
     }
 
@@ -113,6 +147,7 @@ internal sealed class TableBuffer
     /// <summary>Sets or removes a row whose current value the caller has read from this table. No row is loaded.</summary>
     public void Replace(RowChange change)
     {
+        UpdateCaches(UpdatesPerWrite);
         var after = change.After;
         var earlier = _changed.Set(change.Before, after);
         var before = earlier ?? change.Before;
@@ -135,23 +170,40 @@ internal sealed class TableBuffer
     /// <summary>Begins the next checkpoint interval. The changes so far stay in memory until <see cref="MoveTo"/>.</summary>
     public void Seal()
     {
+        UpdateCaches(int.MaxValue);
         Invariant.RequireEqual(_sealed.Count, 0, "one interval is sealed at a time");
         (_sealed, _changed) = (_changed, _sealed);
         (ChangedWeight, ChangesChecksum) = (0, 0);
     }
 
     /// <summary>
-    /// Makes <paramref name="checkpoint"/>, which includes the sealed changes, the new base. The sealed rows that
-    /// replace others become ordinary cached rows. New rows stay out of the cache until they are read.
+    /// Makes <paramref name="checkpoint"/>, which includes the sealed changes, the new base. Those changes stay
+    /// on top of the cache until it has taken them all.
     /// </summary>
     public void MoveTo(StateSnapshot checkpoint)
     {
         _checkpoint = checkpoint;
-        Cache.MoveTo(checkpoint, _sealed.All);
-        foreach (var change in _sealed.All)
-            _upperBounds.OnStored(change.After.KeySpan);
-        _sealed.Clear();
+        Cache.MoveTo(checkpoint);
+        _uncached = _sealed.All.GetEnumerator();
+        UpdateCaches(MaxUpdatesAtOnce);
         _empty = _empty.RemoveShort(out _);
+    }
+
+    private void UpdateCaches(int rows)
+    {
+        for (; _uncached is not null && rows > 0; rows--)
+        {
+            if (_uncached.MoveNext())
+            {
+                Cache.Update(_uncached.Current);
+                _upperBounds.OnStored(_uncached.Current.After.KeySpan);
+            }
+            else
+            {
+                _uncached = null;
+                _sealed.Clear();
+            }
+        }
     }
 
     /// <summary>Returns a key's row at the start of this interval. A removal stands for an absent row.</summary>
@@ -200,8 +252,14 @@ internal sealed class TableBuffer
         /// <summary>The most keys that one scan may have to sort.</summary>
         private const int MaxUnsorted = 131_072;
 
+        /// <summary>Limits the memory of packed rows that were changed again, and so count for no weight.</summary>
+        private const int MaxPackedBytes = 16 << 20;
+
         // Maps each key's row at the start of the interval to its current row.
         private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);
+
+        // Has only the first change of each key, so that a row which changes again and again cannot fill it.
+        private RowArena _arena = new(MaxPackedBytes);
 
         // Each key of _rows is in one of these two.
         private readonly SortedSet<Row> _sorted = new(Row.ByKey);
@@ -217,11 +275,15 @@ internal sealed class TableBuffer
         /// <returns>The key's previous change in this interval; null if this is the first.</returns>
         public Row? Set(Row before, Row after)
         {
-            ref var current = ref CollectionsMarshal.GetValueRefOrAddDefault(_rows, before, out var wasChanged);
-            var earlier = current;
-            current = after;
-            if (wasChanged)
+            ref var current = ref CollectionsMarshal.GetValueRefOrNullRef(_rows, before);
+            if (!Unsafe.IsNullRef(ref current))
+            {
+                (var earlier, current) = (current, after);
                 return earlier;
+            }
+
+            before = _arena.Pack(before);
+            _rows.Add(before, _arena.Pack(after));
             if (Count - _sorted.Count > MaxUnsorted)
                 _sorted.Add(before);
             else
@@ -231,6 +293,7 @@ internal sealed class TableBuffer
 
         public void Clear()
         {
+            _arena = new(MaxPackedBytes);
             _rows.Clear();
             _sorted.Clear();
             Array.Clear(_unsorted);

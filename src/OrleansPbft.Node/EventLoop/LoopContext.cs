@@ -31,6 +31,9 @@ internal sealed record LoopContext
     /// <summary>Runs a <see cref="Core.Job"/>: on another thread in a silo, and later in a simulation. By default, at once.</summary>
     public Action<Action> RunInBackground { get; init; } = static job => job();
 
+    /// <summary>Runs the job that computes a checkpoint, which never throws. Null for <see cref="RunInBackground"/>.</summary>
+    public Action<Action>? RunAtLowPriority { get; init; }
+
     /// <summary>Runs the code of grains; null to run that code like other jobs, with no time limit.</summary>
     public IServiceThread? ServiceThread { get; init; }
 

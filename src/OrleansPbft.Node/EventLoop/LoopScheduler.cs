@@ -234,8 +234,10 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
         return true;
     }
 
-    public void Start(Job job) =>
-        context.RunInBackground(() =>
+    public void Start(Job job)
+    {
+        var run = (job is Job<StateSnapshot?> ? context.RunAtLowPriority : null) ?? context.RunInBackground;
+        run(() =>
         {
             var began = _time.GetTimestamp();
             ExceptionDispatchInfo? failure = null;
@@ -251,6 +253,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
             _ended.Enqueue((job, _time.GetElapsedTime(began), failure));
             context.Wake();
         });
+    }
 
     /// <summary>Charges for reads of grains, or notes the times of a trial.</summary>
     /// <remarks>

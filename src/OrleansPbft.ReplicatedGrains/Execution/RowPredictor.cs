@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A row that a call will probably look up.</summary>
 /// <param name="Next">Gives the key that follows from the row's value; null if none does.</param>
-internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byte>, string>? Next = null);
+internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byte>, string?>? Next = null);
 
 /// <summary>Tells the <see cref="Prefetcher"/> the rows of the calls' ids and grains, and those that the features predict.</summary>
 /// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>

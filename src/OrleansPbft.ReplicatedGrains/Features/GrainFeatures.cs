@@ -8,6 +8,7 @@ internal static class GrainFeatures
     public static RowKind[] Rows { get; } =
     [
         new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
+        GrainMetadata.Kind,
         .. ClientDirectory.Rows,
         .. Reminders.Rows,
         .. ForCalls().SelectMany(static feature => feature.Rows),

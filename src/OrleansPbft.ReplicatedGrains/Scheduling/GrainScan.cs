@@ -22,6 +22,8 @@ internal abstract record GrainScan(
     /// <summary>After so many, which take four minutes, the scan passes a grain that hangs or is not deterministic.</summary>
     public const int MaxPostponements = 8;
 
+    private const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
+
     protected static readonly TimeSpan Pause = TimeSpan.FromSeconds(10);
 
     public override string SortKey => Prefix;
@@ -36,6 +38,10 @@ internal abstract record GrainScan(
         };
 
     public override string? FindLoss(StoredStateCheck check) => null;
+
+    /// <summary>After so many characters of keys and values, a slice must end, so that its outcome fits into a batch.</summary>
+    protected static int MaxCharsOf(GrainTransaction transaction) =>
+        transaction.Call!.Runner.Options.MaxOutcomeBytes / OutcomeBytesPerChar;
 
     /// <summary>Returns the slice that begins at a key, and is due at once.</summary>
     protected GrainScan ContinueAt(string key, Instant now) =>

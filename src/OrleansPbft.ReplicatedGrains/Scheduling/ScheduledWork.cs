@@ -12,6 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [JsonDerivedType(typeof(StreamItem), "item")]
 [JsonDerivedType(typeof(OutboxCallback), "callback")]
 [JsonDerivedType(typeof(IndexFill), IndexFill.Kind)]
+[JsonDerivedType(typeof(IndexDrop), IndexDrop.Kind)]
 [JsonDerivedType(typeof(MigrationScan), MigrationScan.Kind)]
 internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
 {

@@ -30,11 +30,13 @@ internal sealed class GrainRecord
     private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;
 
-    public GrainRecord(ReadOnlyMemory<byte>? stored)
+    /// <param name="isCharged">False if the reading must not count towards the steps of the running call.</param>
+    public GrainRecord(ReadOnlyMemory<byte>? stored, bool isCharged = true)
     {
         if (stored is not { } bytes)
             return;
-        GrainMeter.ChargeEncoded(bytes.Length);
+        if (isCharged)
+            GrainMeter.ChargeEncoded(bytes.Length);
         var reader = new MessagePackReader(bytes);
         try
         {
@@ -154,7 +156,7 @@ internal sealed class GrainRecord
         var stored = Find(member)!.Value;
         if (source is not { Span: not [MessagePackCode.Nil] } || stored.Span is [MessagePackCode.Nil])
             return;
-        var (target, earlier) = GrainMeter.Paused(() => (new GrainRecord(stored), new GrainRecord(source))); // both were charged
+        var (target, earlier) = (new GrainRecord(stored, isCharged: false), new GrainRecord(source, isCharged: false)); // both were charged before
         foreach (var (key, bytes) in earlier.Members.Where(one => keys.Contains(one.Name)))
             target.Set(key, bytes);
         if (target._hasChanged)

@@ -89,8 +89,8 @@ public sealed class PbftOptions
     /// About how many MiB of stored state a replica caches in memory for each service. All replicated grains together
     /// are one service. Replicas may use different values.
     /// </summary>
-    /// <value>16 by default; 1 or more.</value>
-    public int StateCacheMiB { get; set; } = 16;
+    /// <value>64 by default; 1 or more.</value>
+    public int StateCacheMiB { get; set; } = 64;
 
     /// <summary>The settings for traces and metrics.</summary>
     public TelemetryOptions Telemetry { get; set; } = new();

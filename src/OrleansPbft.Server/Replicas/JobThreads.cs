@@ -2,7 +2,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>Runs each of a replica's background jobs at once, on a thread that has no other job. Thread-safe.</summary>
 /// <remarks>
-/// A job such as hashing a checkpoint can take a second. On the thread pool, it would hold up sockets and timers. A thread
+/// A job such as reading a range of the state can take long. On the thread pool, it would hold up sockets and timers. A thread
 /// stays for a moment after its job, because each batch may have a job, and starting a thread delays the replica.
 /// </remarks>
 internal sealed class JobThreads

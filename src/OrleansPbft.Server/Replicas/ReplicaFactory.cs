@@ -41,6 +41,7 @@ internal sealed class ReplicaFactory(
             Wake = wake,
 
             RunInBackground = new JobThreads().Start,
+            RunAtLowPriority = static job => _ = LowPriority.Run(job),
             ServiceThread = new ServiceThread(id, quarantine, clock.Time),
             ListQuarantines = quarantine.Describe,
             Observe = Observe,

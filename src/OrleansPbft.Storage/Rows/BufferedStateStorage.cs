@@ -108,7 +108,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
 
         WriteReleased();
         ReleaseQueued();
-        Writing = Task.Run(() =>
+        Writing = LowPriority.Run(() =>
         {
             try
             {

@@ -19,7 +19,7 @@ internal sealed class RocksDatabase : IDisposable
     public const long MemoryBytes = (2 * WriteBufferBytes) + BlockCacheBytes;
 
     private const long WriteBufferBytes = 16 << 20;
-    private const long BlockCacheBytes = 64 << 20;
+    private const long BlockCacheBytes = 32 << 20;
 
     // The replica flushes the database after every few MiB of its journal, so level 0 may collect several small files
     // before a compaction. Indexes and filters are partitioned, and can be evicted from the block cache. Unpartitioned,
@@ -55,6 +55,8 @@ internal sealed class RocksDatabase : IDisposable
     private static readonly nint Writing = WithoutLog();
     private static readonly nint Compacting = WithLastLevel();
 
+    private static readonly Lazy<Task> StartOfThreads = new(static () => LowPriority.Run(StartThreads));
+
     private readonly nint _db;
     private readonly Lock _writing = new(); // keeps _tombstones consistent with the rows; taken before _gate
     private TombstoneIndex _tombstones = new();
@@ -67,6 +69,8 @@ internal sealed class RocksDatabase : IDisposable
 
     public RocksDatabase(string path, bool isReadOnly)
     {
+        StartOfThreads.Value.GetAwaiter().GetResult(); // takes microseconds, and must precede the first opening
+
         // A read-only database opens even if files are missing. create_if_missing is set only if there are no SST
         // files, because RocksDB would otherwise replace a database that has lost its manifest, and delete its files.
         var settings =
@@ -244,6 +248,14 @@ internal sealed class RocksDatabase : IDisposable
             rocksdb_disable_manual_compaction(_db);
         compacting?.Join();
         rocksdb_close(_db);
+    }
+
+    /// <summary>Starts the process's threads for compactions and for flushes. On Linux, they inherit the caller's priority.</summary>
+    private static void StartThreads()
+    {
+        var environment = rocksdb_create_default_env();
+        rocksdb_env_set_background_threads(environment, 1);
+        rocksdb_env_set_high_priority_background_threads(environment, 1);
     }
 
     private static void Add(nint batch, byte space, Row row, Span<byte> buffer)

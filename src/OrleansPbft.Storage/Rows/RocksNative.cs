@@ -24,6 +24,15 @@ internal static unsafe partial class RocksNative
 
 #pragma warning disable IDE1006 // the names are those of the header
     [LibraryImport(Library)]
+    public static partial nint rocksdb_create_default_env();
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_env_set_background_threads(nint environment, int threads);
+
+    [LibraryImport(Library)]
+    public static partial void rocksdb_env_set_high_priority_background_threads(nint environment, int threads);
+
+    [LibraryImport(Library)]
     public static partial nint rocksdb_options_create();
 
     [LibraryImport(Library)]

@@ -59,7 +59,7 @@ internal static class TableScenarios
         JoinAll();
 
         Assert(RowWith(NewValue).IsSameAs(table.Get("key"u8)), "A prefetched row has replaced a later row.");
-        return $"{table.Cache.Misses} rows read";
+        return $"{table.Cache.Counts.Misses} rows read";
 
         void StoreAndEvict(byte value)
         {

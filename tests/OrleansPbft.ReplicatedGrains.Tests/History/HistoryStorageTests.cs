@@ -87,7 +87,7 @@ public sealed class HistoryStorageTests
             grains.Wait(TimeSpan.FromHours(25));
             grains.RunScheduled();
             Assert.Equal(last, Read().ExpiredThrough);
-            Assert.Single(grains.Service.Values.Keys(HistoryStore.Prefix));
+            Assert.Empty(grains.Service.Values.Keys(HistoryStore.Prefix));
             grains.Call(Raise());
         }
 

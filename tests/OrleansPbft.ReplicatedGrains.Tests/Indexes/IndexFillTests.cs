@@ -115,6 +115,18 @@ public sealed class IndexFillTests
     }
 
     [Fact]
+    public async Task A_removed_index_leaves_no_term_of_any_grain()
+    {
+        var indexed = Start<IndexedAsset>(await StoreAsync<IndexedAsset>([.. Enumerable.Repeat("ann", 250)]));
+        Assert.Contains("~meta/Asset/", indexed.Export(), StringComparison.Ordinal);
+
+        var without = Start<PlainAsset>(indexed);
+        without.RunReminders();
+
+        Assert.DoesNotContain("~meta/Asset/", without.Export(), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_grain_whose_getter_fails_is_reported_until_a_call_repairs_it()
     {
         var tester = Start<FaultyAsset>(await StoreAsync<PlainAsset>("ann", "throw", "loop", "caller", "ann"));
@@ -251,6 +263,7 @@ public sealed class IndexFillTests
         lines.ForEach(line => import.Check(line.Entry));
 
         Assert.DoesNotContain(store.State.Rows, static row => row.KeySpan.IndexOf("~index"u8) >= 0);
+        Assert.DoesNotContain(store.State.Rows, static row => row.KeySpan.IndexOf("~meta/Asset/"u8) >= 0);
         var tester = Start<HyphenAsset>();
         tester.Import(TestReplica.Export(store.State));
         tester.RunReminders();
@@ -281,6 +294,42 @@ public sealed class IndexFillTests
                 .Run(new GrainCall("Asset", "0", "Store", [facts]).Encode(), Later, monitor: null)
                 .Changes.Length;
         }
+    }
+
+    /// <summary>A faulty primary can choose such a timestamp.</summary>
+    [Fact]
+    public async Task An_index_can_be_replaced_at_the_instant_at_which_its_postponed_fill_is_due()
+    {
+        var runs = 0;
+        var plain = await StoreAsync<PlainAsset>(Enumerable.Repeat("ann", 150).Append("differ"));
+        var filling = Start<ServiceAsset>(plain, owner => owner == "differ" ? $"{runs++}" : owner);
+        Assert.Throws<ReplicasDisagreeException>(filling.RunReminders);
+        var fill = Assert.Single(new Reminders(filling.Values).All);
+        Assert.Equal(1, fill.Postponements);
+        var next = Start<IndexedAsset>();
+        next.Time = DateTimeOffset.UnixEpoch.AddTicks(fill.Due * TimeSpan.TicksPerMicrosecond);
+
+        next.Import(filling.Export());
+        next.RunReminders();
+
+        Assert.Equal(IndexState.Ready, (await next.StatusAsync()).State);
+        Assert.Empty(new Reminders(next.Values).All);
+    }
+
+    [Fact]
+    public async Task The_removal_of_an_index_ends_a_slice_early_if_the_keys_are_long()
+    {
+        var indexed = Start<IndexedAsset>();
+        for (var number = 0; number < GrainScan.MaxSliceGrains; number++)
+            await indexed.Asset($"{number}".PadLeft(1_000, 'k')).Store(new("ann"));
+        var plain = Start<PlainAsset>(indexed);
+
+        plain.PollOnce();
+        plain.PollOnce();
+
+        Assert.InRange(plain.Values.Keys("~meta/Asset/").Count(), 1, GrainScan.MaxSliceGrains - 1);
+        plain.RunReminders();
+        Assert.Empty(plain.Values.Keys("~meta/Asset/"));
     }
 
     /// <summary>Stores an asset for each owner, with keys from 0.</summary>

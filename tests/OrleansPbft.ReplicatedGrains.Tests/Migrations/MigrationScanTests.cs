@@ -71,8 +71,9 @@ public sealed class MigrationScanTests
         var names = Enumerable.Repeat("ada", GrainScan.MaxSliceGrains);
         var runner = Open(Restore(await StoreAsync([.. names]), typeof(Erratic)));
         runner.Run(GrainCall.Remind.Encode(), Later, monitor: null); // records the upgrade
+        runner.Run(GrainCall.Remind.Encode(), Later with { Position = 1 }, monitor: null); // drops the old index
 
-        var slice = runner.Run(GrainCall.Remind.Encode(), Later with { Position = 1 }, monitor: null);
+        var slice = runner.Run(GrainCall.Remind.Encode(), Later with { Position = 2 }, monitor: null);
 
         Assert.InRange(Work.OfClientInBatch * GrainScan.MaxSliceGrains / slice.Work, 1000, 2000);
     }
@@ -110,6 +111,7 @@ public sealed class MigrationScanTests
         var runner = Open(Restore(await StoreAsync("ada", "hangs", "alan"), typeof(Erratic)));
         var watchdog = new Watchdog(abandonedKey: "1");
         runner.Run(GrainCall.Remind.Encode(), Later, watchdog); // records the upgrade
+        runner.Run(GrainCall.Remind.Encode(), Later, watchdog); // drops the old index
 
         Assert.Throws<CallAbandonedException>(() => runner.Run(GrainCall.Remind.Encode(), Later, watchdog));
 

@@ -26,11 +26,13 @@ internal sealed class DraftCluster : Observer, IDisposable
     /// <param name="seed">Consecutive seeds have 4, 5, 6 and 7 replicas.</param>
     /// <param name="call">Any deterministic operation of the service, with the service's address.</param>
     /// <param name="areDraftsLarge">True to ask only f + 1 replicas first, even for a single call.</param>
+    /// <param name="delay">How long every message takes; null for a local network.</param>
     public DraftCluster(
         ulong seed,
         Func<IEndorsedService> service,
         ReadOnlyMemory<byte> call,
-        bool areDraftsLarge = false
+        bool areDraftsLarge = false,
+        TimeSpan? delay = null
     )
     {
         _call = call;
@@ -43,7 +45,9 @@ internal sealed class DraftCluster : Observer, IDisposable
             Options,
             Time,
             new PlainWire(Options),
-            new RandomLinks(Random.Fork(), NetworkConditions.Good, Size.Replicas + Clients + 1, report),
+            delay is { } each
+                ? new EvenLinks(each)
+                : new RandomLinks(Random.Fork(), NetworkConditions.Good, Size.Replicas + Clients + 1, report),
             Clients + 1,
             this,
             report,
@@ -57,7 +61,12 @@ internal sealed class DraftCluster : Observer, IDisposable
         [
             .. Enumerable
                 .Range(0, Clients)
-                .Select(number => new SimulatedClient(_cluster, number, session, MaxInFlight)),
+                .Select(number => new SimulatedClient(
+                    _cluster,
+                    number,
+                    session,
+                    delay is null ? MaxInFlight : session.Window
+                )),
         ];
         _cluster.Start();
     }
@@ -203,4 +212,10 @@ internal sealed class DraftCluster : Observer, IDisposable
         _onAnswered.GetValueOrDefault((client, isRead)) ?? (_onAnswered[(client, isRead)] = []);
 
     private int NumberOf(ClientId client) => _cluster.AddressOf(client)!.Value - Size.Replicas;
+
+    private sealed class EvenLinks(TimeSpan delay) : ILinks
+    {
+        public void Decide(int from, int to, ReadOnlyMemory<byte> envelope, List<Delivery> deliveries) =>
+            deliveries.Add(new(delay, envelope));
+    }
 }

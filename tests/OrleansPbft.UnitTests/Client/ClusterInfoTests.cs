@@ -23,6 +23,15 @@ public sealed class ClusterInfoTests : IDisposable
         Assert.Equal("KeyValueStore", read.Service);
     }
 
+    /// <summary>With more requests in flight, large results could evict a result whose reply was lost.</summary>
+    [Fact]
+    public void A_client_that_is_not_told_the_size_of_the_reply_cache_assumes_room_for_four_replies()
+    {
+        Assert.True(ClusterInfo.TryParse(Encoding.UTF8.GetBytes(_replicas.Cluster.ToJson()), out var read, out _));
+
+        Assert.Equal(4, read.Options.MaxSessionReplyBytes / read.Options.MaxReplyResultBytes);
+    }
+
     /// <summary>
     /// The id is computed from the keys, so a silo can not present the keys of one cluster under the id of another.
     /// </summary>

@@ -35,8 +35,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
     }
 
     /// <summary>
-    /// A session's reply cache has room for four results of the maximum size. A fifth request could evict a result
-    /// whose reply was lost.
+    /// Large requests need not wait for further calls. A session's reply cache must have room for all their results.
     /// </summary>
     [Fact]
     public async Task Nearly_full_requests_are_sent_at_once_until_four_are_unanswered()
@@ -50,6 +49,40 @@ public sealed class RequestSharingTests : IAsyncDisposable
 
         Assert.Equal(NearlyFull + 1, (await _test.Transport.NextAsync()).Operations.Length);
         Assert.True(options.MaxSessionReplyBytes >= 4 * options.MaxReplyResultBytes);
+    }
+
+    [Fact]
+    public async Task At_a_distance_further_requests_leave_at_intervals_until_answers_are_overdue()
+    {
+        var millisecond = TimeSpan.FromMilliseconds(1);
+        await AnswerAfterAsync(100 * millisecond);
+        var (_, first) = await SubmitAloneAsync("first");
+        var (_, second) = await SubmitAloneAsync("second");
+        SortedDictionary<long, Sent> later = [];
+
+        for (var now = 0; now < 230; now += 5)
+        {
+            _ = Submit("a");
+            _test.Time.Advance(5 * millisecond);
+        }
+
+        await ReceiveAsync(calls: 39);
+        foreach (var sent in later.Values.Reverse().Append(second).Append(first).ToList())
+            Answer(sent);
+        await ReceiveAsync(calls: 46);
+
+        // Twice the latency has room for 13 intervals. The further calls wait for the window.
+        Assert.Equal([.. Enumerable.Repeat(3, 13), 7], later.Values.Select(static sent => sent.Operations.Length));
+
+        async Task ReceiveAsync(int calls)
+        {
+            while (later.Values.Sum(static sent => sent.Operations.Length) < calls)
+            {
+                var sent = await _test.Transport.NextAsync();
+                if (sent.Request.Number > second.Request.Number) // the others are retransmitted
+                    later[sent.Request.Number] = sent;
+            }
+        }
     }
 
     /// <summary>A read that is under way may have been answered before the query began, so it would miss a write.</summary>
@@ -423,6 +456,30 @@ public sealed class RequestSharingTests : IAsyncDisposable
     private Task<OperationOutcome> Submit(string operation) => _test.Submit(operation);
 
     /// <summary>Sends two requests that stay unanswered, and returns the first.</summary>
+    /// <summary>Submits an operation, and returns its request. Skips retransmissions of earlier requests.</summary>
+    private async Task<(Task Call, Sent Sent)> SubmitAloneAsync(string operation)
+    {
+        var call = Submit(operation);
+        while (true)
+        {
+            var sent = await _test.Transport.NextAsync();
+            if (sent.Operations[0] == operation)
+                return (call, sent);
+        }
+    }
+
+    /// <summary>Lets the client measure a latency.</summary>
+    private async Task AnswerAfterAsync(TimeSpan latency)
+    {
+        for (var i = 0; i < 20; i++)
+        {
+            var (call, sent) = await SubmitAloneAsync($"{i}");
+            _test.Time.Advance(latency);
+            Answer(sent);
+            await call.InTime();
+        }
+    }
+
     private async Task<Sent> TwoUnansweredAsync()
     {
         var (_, first) = await _test.SubmitNextAsync();

@@ -35,39 +35,21 @@ internal static class Blake3Xof
     /// Fills <paramref name="output"/>, whose length must be a multiple of 1,024 bytes. The words of neighbouring
     /// blocks are interleaved, as the vectors have computed them. <see cref="Deinterleave"/> gives the standard order.
     /// </summary>
-    public static void HashInterleaved(ReadOnlySpan<byte> input, Span<byte> output)
+    /// <param name="isPortable">True to do without AVX-512, so that a test can check both ways on one machine.</param>
+    public static void HashInterleaved(ReadOnlySpan<byte> input, Span<byte> output, bool isPortable = false)
     {
-        Invariant.RequireAtMost(input.Length, MaxInputBytes, "the input is one chunk");
-        Span<Vector<uint>> chainingValue = stackalloc Vector<uint>[IV.Length];
-        var state = MemoryMarshal.Cast<byte, Vector<uint>>(output);
-        Span<uint> block = stackalloc uint[BlockWords];
-        for (var i = 0; i < IV.Length; i++)
-            chainingValue[i] = new(IV[i]);
-        var flags = ChunkStart;
-        for (; input.Length > BlockBytes; input = input[BlockBytes..])
-        {
-            input[..BlockBytes].CopyTo(MemoryMarshal.AsBytes(block));
-            Compress(chainingValue, block, Vector<uint>.Zero, BlockBytes, flags, state);
-            state[..IV.Length].CopyTo(chainingValue);
-            flags = 0;
-        }
-
-        block.Clear();
-        input.CopyTo(MemoryMarshal.AsBytes(block));
-        var lanes = Vector<uint>.Count;
-        for (var counters = Vector<uint>.Indices; !state.IsEmpty; counters += new Vector<uint>((uint)lanes))
-        {
-            Compress(chainingValue, block, counters, (uint)input.Length, flags | ChunkEnd | Root, state);
-            state = state[BlockWords..];
-        }
+        if (IsWide(isPortable))
+            Hash<Vector512<uint>, WideLanes>(input, output);
+        else
+            Hash<Vector<uint>, PortableLanes>(input, output);
     }
 
     /// <summary>Turns one vector for each word into one block for each lane.</summary>
-    public static void Deinterleave(ReadOnlySpan<byte> interleaved, Span<byte> output)
+    public static void Deinterleave(ReadOnlySpan<byte> interleaved, Span<byte> output, bool isPortable = false)
     {
         var from = MemoryMarshal.Cast<byte, uint>(interleaved);
         var to = MemoryMarshal.Cast<byte, uint>(output);
-        var lanes = Vector<uint>.Count;
+        var lanes = IsWide(isPortable) ? Vector512<uint>.Count : Vector<uint>.Count;
         for (var block = 0; block < to.Length / BlockWords; block++)
         {
             var first = (block / lanes * lanes * BlockWords) + (block % lanes);
@@ -76,15 +58,56 @@ internal static class Blake3Xof
         }
     }
 
+    private static bool IsWide(bool isPortable) =>
+        !isPortable && Vector512.IsHardwareAccelerated && Avx512F.IsSupported;
+
+    private static void Hash<T, TLanes>(ReadOnlySpan<byte> input, Span<byte> output)
+        where T : unmanaged
+        where TLanes : struct, ILanes<T>
+    {
+        Invariant.RequireAtMost(input.Length, MaxInputBytes, "the input is one chunk");
+        Span<T> chainingValue = stackalloc T[IV.Length];
+        var state = MemoryMarshal.Cast<byte, T>(output);
+        Span<uint> block = stackalloc uint[BlockWords];
+        for (var i = 0; i < IV.Length; i++)
+            chainingValue[i] = TLanes.Of(IV[i]);
+        var flags = ChunkStart;
+        for (; input.Length > BlockBytes; input = input[BlockBytes..])
+        {
+            input[..BlockBytes].CopyTo(MemoryMarshal.AsBytes(block));
+            Compress<T, TLanes>(chainingValue, block, default(T), BlockBytes, flags, state);
+            state[..IV.Length].CopyTo(chainingValue);
+            flags = 0;
+        }
+
+        block.Clear();
+        input.CopyTo(MemoryMarshal.AsBytes(block));
+        var lanes = Unsafe.SizeOf<T>() / sizeof(uint);
+        for (var counter = 0u; !state.IsEmpty; counter += (uint)lanes)
+        {
+            Compress<T, TLanes>(
+                chainingValue,
+                block,
+                TLanes.CountFrom(counter),
+                (uint)input.Length,
+                flags | ChunkEnd | Root,
+                state
+            );
+            state = state[BlockWords..];
+        }
+    }
+
     /// <summary>The compression function. The state is in local variables, so that it stays in registers.</summary>
-    private static void Compress(
-        ReadOnlySpan<Vector<uint>> h,
+    private static void Compress<T, TLanes>(
+        ReadOnlySpan<T> h,
         ReadOnlySpan<uint> m,
-        Vector<uint> counters,
+        T counters,
         uint length,
         uint flags,
-        Span<Vector<uint>> output
+        Span<T> output
     )
+        where T : unmanaged
+        where TLanes : struct, ILanes<T>
     {
         var v0 = h[0];
         var v1 = h[1];
@@ -94,61 +117,35 @@ internal static class Blake3Xof
         var v5 = h[5];
         var v6 = h[6];
         var v7 = h[7];
-        var v8 = new Vector<uint>(IV[0]);
-        var v9 = new Vector<uint>(IV[1]);
-        var v10 = new Vector<uint>(IV[2]);
-        var v11 = new Vector<uint>(IV[3]);
+        var v8 = TLanes.Of(IV[0]);
+        var v9 = TLanes.Of(IV[1]);
+        var v10 = TLanes.Of(IV[2]);
+        var v11 = TLanes.Of(IV[3]);
         var v12 = counters;
-        var v13 = Vector<uint>.Zero;
-        var v14 = new Vector<uint>(length);
-        var v15 = new Vector<uint>(flags);
+        var v13 = default(T);
+        var v14 = TLanes.Of(length);
+        var v15 = TLanes.Of(flags);
         for (ReadOnlySpan<byte> order = Schedule; order.Length >= BlockWords; order = order[BlockWords..])
         {
-            G(ref v0, ref v4, ref v8, ref v12, m[order[0]], m[order[1]]);
-            G(ref v1, ref v5, ref v9, ref v13, m[order[2]], m[order[3]]);
-            G(ref v2, ref v6, ref v10, ref v14, m[order[4]], m[order[5]]);
-            G(ref v3, ref v7, ref v11, ref v15, m[order[6]], m[order[7]]);
-            G(ref v0, ref v5, ref v10, ref v15, m[order[8]], m[order[9]]);
-            G(ref v1, ref v6, ref v11, ref v12, m[order[10]], m[order[11]]);
-            G(ref v2, ref v7, ref v8, ref v13, m[order[12]], m[order[13]]);
-            G(ref v3, ref v4, ref v9, ref v14, m[order[14]], m[order[15]]);
+            TLanes.G(ref v0, ref v4, ref v8, ref v12, m[order[0]], m[order[1]]);
+            TLanes.G(ref v1, ref v5, ref v9, ref v13, m[order[2]], m[order[3]]);
+            TLanes.G(ref v2, ref v6, ref v10, ref v14, m[order[4]], m[order[5]]);
+            TLanes.G(ref v3, ref v7, ref v11, ref v15, m[order[6]], m[order[7]]);
+            TLanes.G(ref v0, ref v5, ref v10, ref v15, m[order[8]], m[order[9]]);
+            TLanes.G(ref v1, ref v6, ref v11, ref v12, m[order[10]], m[order[11]]);
+            TLanes.G(ref v2, ref v7, ref v8, ref v13, m[order[12]], m[order[13]]);
+            TLanes.G(ref v3, ref v4, ref v9, ref v14, m[order[14]], m[order[15]]);
         }
 
-        (output[0], output[8]) = (v0 ^ v8, v8 ^ h[0]);
-        (output[1], output[9]) = (v1 ^ v9, v9 ^ h[1]);
-        (output[2], output[10]) = (v2 ^ v10, v10 ^ h[2]);
-        (output[3], output[11]) = (v3 ^ v11, v11 ^ h[3]);
-        (output[4], output[12]) = (v4 ^ v12, v12 ^ h[4]);
-        (output[5], output[13]) = (v5 ^ v13, v13 ^ h[5]);
-        (output[6], output[14]) = (v6 ^ v14, v14 ^ h[6]);
-        (output[7], output[15]) = (v7 ^ v15, v15 ^ h[7]);
+        (output[0], output[8]) = (TLanes.Xor(v0, v8), TLanes.Xor(v8, h[0]));
+        (output[1], output[9]) = (TLanes.Xor(v1, v9), TLanes.Xor(v9, h[1]));
+        (output[2], output[10]) = (TLanes.Xor(v2, v10), TLanes.Xor(v10, h[2]));
+        (output[3], output[11]) = (TLanes.Xor(v3, v11), TLanes.Xor(v11, h[3]));
+        (output[4], output[12]) = (TLanes.Xor(v4, v12), TLanes.Xor(v12, h[4]));
+        (output[5], output[13]) = (TLanes.Xor(v5, v13), TLanes.Xor(v13, h[5]));
+        (output[6], output[14]) = (TLanes.Xor(v6, v14), TLanes.Xor(v14, h[6]));
+        (output[7], output[15]) = (TLanes.Xor(v7, v15), TLanes.Xor(v15, h[7]));
     }
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static void G(
-        ref Vector<uint> a,
-        ref Vector<uint> b,
-        ref Vector<uint> c,
-        ref Vector<uint> d,
-        uint x,
-        uint y
-    )
-    {
-        a += b + new Vector<uint>(x);
-        d = RotateRight(d ^ a, 16);
-        c += d;
-        b = RotateRight(b ^ c, 12);
-        a += b + new Vector<uint>(y);
-        d = RotateRight(d ^ a, 8);
-        c += d;
-        b = RotateRight(b ^ c, 7);
-    }
-
-    [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private static Vector<uint> RotateRight(Vector<uint> value, [ConstantExpected] byte bits) =>
-        Avx512F.VL.IsSupported && Vector<uint>.Count == Vector256<uint>.Count
-            ? Avx512F.VL.RotateRight(value.AsVector256(), bits).AsVector()
-            : (value >> bits) | (value << (32 - bits));
 
     private static byte[] CreateSchedule()
     {
@@ -157,5 +154,83 @@ internal static class Blake3Xof
         for (var i = 0; i < schedule.Length; i++)
             schedule[i] = i < BlockWords ? (byte)i : permutation[schedule[i - BlockWords]];
         return schedule;
+    }
+
+    /// <summary>The operations on a vector that has one word of each block. .NET's vector types share no public interface.</summary>
+    private interface ILanes<T>
+    {
+        static abstract T Of(uint word);
+
+        static abstract T CountFrom(uint first);
+
+        static abstract T Xor(T left, T right);
+
+        static abstract void G(ref T a, ref T b, ref T c, ref T d, uint x, uint y);
+    }
+
+    /// <summary>Four or eight blocks at a time.</summary>
+    private readonly struct PortableLanes : ILanes<Vector<uint>>
+    {
+        public static Vector<uint> Of(uint word) => Vector.Create(word);
+
+        public static Vector<uint> CountFrom(uint first) => Vector.CreateSequence(first, step: 1u);
+
+        public static Vector<uint> Xor(Vector<uint> left, Vector<uint> right) => left ^ right;
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public static void G(
+            ref Vector<uint> a,
+            ref Vector<uint> b,
+            ref Vector<uint> c,
+            ref Vector<uint> d,
+            uint x,
+            uint y
+        )
+        {
+            a += b + Vector.Create(x);
+            d = RotateRight(d ^ a, 16);
+            c += d;
+            b = RotateRight(b ^ c, 12);
+            a += b + Vector.Create(y);
+            d = RotateRight(d ^ a, 8);
+            c += d;
+            b = RotateRight(b ^ c, 7);
+        }
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        private static Vector<uint> RotateRight(Vector<uint> value, [ConstantExpected] byte bits) =>
+            Avx512F.VL.IsSupported && Vector<uint>.Count == Vector256<uint>.Count
+                ? Avx512F.VL.RotateRight(value.AsVector256(), bits).AsVector()
+                : (value >> bits) | (value << (32 - bits));
+    }
+
+    /// <summary>16 blocks at a time, with AVX-512. The portable vector has only eight lanes there.</summary>
+    private readonly struct WideLanes : ILanes<Vector512<uint>>
+    {
+        public static Vector512<uint> Of(uint word) => Vector512.Create(word);
+
+        public static Vector512<uint> CountFrom(uint first) => Vector512.CreateSequence(first, step: 1u);
+
+        public static Vector512<uint> Xor(Vector512<uint> left, Vector512<uint> right) => left ^ right;
+
+        [MethodImpl(MethodImplOptions.AggressiveInlining)]
+        public static void G(
+            ref Vector512<uint> a,
+            ref Vector512<uint> b,
+            ref Vector512<uint> c,
+            ref Vector512<uint> d,
+            uint x,
+            uint y
+        )
+        {
+            a += b + Vector512.Create(x);
+            d = Avx512F.RotateRight(d ^ a, 16);
+            c += d;
+            b = Avx512F.RotateRight(b ^ c, 12);
+            a += b + Vector512.Create(y);
+            d = Avx512F.RotateRight(d ^ a, 8);
+            c += d;
+            b = Avx512F.RotateRight(b ^ c, 7);
+        }
     }
 }

@@ -47,7 +47,7 @@ internal sealed class MemoryRows(ImmutableDictionary<byte, ImmutableSortedSet<Ro
         {
             rows.Remove(row);
             if (!row.IsRemoval)
-                rows.Add(row);
+                rows.Add(row.Detach());
         }
 
         return new(spaces.SetItem(batch.Space, rows.ToImmutable()));

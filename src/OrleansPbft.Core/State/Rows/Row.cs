@@ -22,7 +22,9 @@ internal readonly struct Row
 
     private const uint NoValue = uint.MaxValue;
 
-    private readonly byte[] _bytes;
+    private readonly byte[] _bytes; // may be a page of a RowArena
+    private readonly int _start;
+    private readonly int _length;
 
     /// <summary>Copies the key and the value.</summary>
     public Row(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value)
@@ -30,7 +32,8 @@ internal readonly struct Row
 
     private Row(ReadOnlySpan<byte> key, long version, ReadOnlySpan<byte> value, uint valueLength)
     {
-        _bytes = new byte[HeadBytes + key.Length + value.Length];
+        _length = HeadBytes + key.Length + value.Length;
+        _bytes = new byte[_length];
         BinaryPrimitives.WriteUInt16LittleEndian(_bytes, checked((ushort)key.Length));
         BinaryPrimitives.WriteUInt32LittleEndian(_bytes.AsSpan(2), valueLength);
         BinaryPrimitives.WriteInt64LittleEndian(_bytes.AsSpan(6), version);
@@ -38,21 +41,24 @@ internal readonly struct Row
         value.CopyTo(_bytes.AsSpan(HeadBytes + key.Length));
     }
 
-    private Row(byte[] encoded) => _bytes = encoded;
+    private Row(byte[] encoded)
+        : this(encoded, start: 0, encoded.Length) { }
+
+    private Row(byte[] bytes, int start, int length) => (_bytes, _start, _length) = (bytes, start, length);
 
     public static KeyComparer ByKey { get; } = new();
 
-    public ReadOnlySpan<byte> Encoded => _bytes;
+    public ReadOnlySpan<byte> Encoded => new(_bytes, _start, _length);
 
-    public ReadOnlyMemory<byte> Key => new(_bytes, HeadBytes, KeyLength);
+    public ReadOnlyMemory<byte> Key => new(_bytes, _start + HeadBytes, KeyLength);
 
-    public ReadOnlySpan<byte> KeySpan => new(_bytes, HeadBytes, KeyLength);
+    public ReadOnlySpan<byte> KeySpan => new(_bytes, _start + HeadBytes, KeyLength);
 
-    public long Version => BinaryPrimitives.ReadInt64LittleEndian(_bytes.AsSpan(6));
+    public long Version => BinaryPrimitives.ReadInt64LittleEndian(_bytes.AsSpan(_start + 6));
 
-    public ReadOnlyMemory<byte> Value => _bytes.AsMemory(HeadBytes + KeyLength);
+    public ReadOnlyMemory<byte> Value => _bytes.AsMemory(_start, _length)[(HeadBytes + KeyLength)..];
 
-    public bool IsRemoval => BinaryPrimitives.ReadUInt32LittleEndian(_bytes.AsSpan(2)) == NoValue;
+    public bool IsRemoval => BinaryPrimitives.ReadUInt32LittleEndian(_bytes.AsSpan(_start + 2)) == NoValue;
 
     /// <summary>The row that the key has after this change: this row, or null for a removal.</summary>
     public Row? Result => IsRemoval ? null : this;
@@ -61,9 +67,9 @@ internal readonly struct Row
     public int Count => IsRemoval ? 0 : 1;
 
     /// <summary>This row's contribution to its table's size in bytes; 0 for a removal.</summary>
-    public int Size => IsRemoval ? 0 : _bytes.Length;
+    public int Size => IsRemoval ? 0 : _length;
 
-    private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes);
+    private int KeyLength => BinaryPrimitives.ReadUInt16LittleEndian(_bytes.AsSpan(_start));
 
     public static Row Removal(ReadOnlySpan<byte> key) => new(key, 0, [], NoValue);
 
@@ -81,6 +87,17 @@ internal readonly struct Row
                 nameof(value)
             );
     }
+
+    /// <summary>Returns the key of the valid encoded row with which the bytes begin.</summary>
+    public static ReadOnlySpan<byte> KeyOf(ReadOnlySpan<byte> bytes) =>
+        bytes.Slice(HeadBytes, BinaryPrimitives.ReadUInt16LittleEndian(bytes));
+
+    /// <summary>Returns the length of that row.</summary>
+    public static int LengthOf(ReadOnlySpan<byte> bytes) =>
+        HeadBytes + KeyOf(bytes).Length + Math.Max(0, BinaryPrimitives.ReadInt32LittleEndian(bytes[2..]));
+
+    /// <summary>Copies that row.</summary>
+    public static Row CopyOf(ReadOnlySpan<byte> bytes) => new(bytes[..LengthOf(bytes)].ToArray());
 
     /// <summary>Reads a copy of the next row. False if the bytes end too early, or are not canonical.</summary>
     public static bool TryRead(ref ReadOnlySpan<byte> bytes, out Row row)
@@ -144,6 +161,16 @@ internal readonly struct Row
                 hasChange = change.MoveNext();
         }
     }
+
+    /// <summary>Returns an equal row that lives in a page. Nobody may change that part of the page afterwards.</summary>
+    public Row CopyTo(byte[] page, int start)
+    {
+        Encoded.CopyTo(page.AsSpan(start));
+        return new(page, start, _length);
+    }
+
+    /// <summary>Returns an equal row that keeps no page of a <see cref="RowArena"/> alive.</summary>
+    public Row Detach() => _length == _bytes.Length ? this : new(Encoded.ToArray());
 
     public bool IsSameAs(Row? other) => other is { } row && Encoded.SequenceEqual(row.Encoded);
 

@@ -18,7 +18,7 @@ internal sealed class HistoryFeature : CallFeature
 
     public override RowKind[] Rows =>
         [
-            new(HistoryStore.Prefix, OnImport.Copy, InQuota.Ignored) { IsByType = true },
+            new(HistoryStore.Prefix, OnImport.Convert, InQuota.Ignored) { IsByType = true },
             new(HistoryStore.ClassesKey, OnImport.Copy),
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
         ];
@@ -119,7 +119,7 @@ internal sealed class HistoryFeature : CallFeature
         call.Name == nameof(GrainCall.ReadHistory) ? HistoryJson.Encode(Read(call)) : null;
 
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
-        grain.History is null ? [] : paths.Select(HistoryStore.Predict);
+        grain.History is null ? [] : paths.Select(static path => new PredictedRow(GrainMetadata.KeyOf(path)));
 
     /// <summary>Reads the events of all entries, because a history keeps them long after their log has dropped them.</summary>
     public override void FindLosses(StoredStateCheck check)
@@ -128,8 +128,7 @@ internal sealed class HistoryFeature : CallFeature
         {
             var losses =
                 from row in check.State.RangeBytes($"{HistoryStore.Prefix}{grain.Name}/")
-                where HistoryStore.IsEntry(row.Key)
-                let path = GrainPath.OfPrefix(row.Key[HistoryStore.Prefix.Length..])
+                let path = HistoryStore.SubjectOf(row.Key)
                 from kept in check.State.Decode<StoredEntry>(row.Bytes).Events
                 let published = new StoredEvent(default, default, path.Key, kept.Name, kept.Data, kept.Namespace)
                 let loss = EventFeature.FindLoss(check, grain, published)
@@ -147,6 +146,14 @@ internal sealed class HistoryFeature : CallFeature
         where retention.IsShorter
         select retention.Describe(check.State);
 
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix is not (HistoryStore.Prefix or GrainMetadata.Prefix))
+            return false;
+        new HistoryStore(import.State, HistoryStore.SubjectOf(key)).Import(key, value);
+        return true;
+    }
+
     public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
         if (key == HistoryStore.ClassesKey)
@@ -160,8 +167,8 @@ internal sealed class HistoryFeature : CallFeature
             ReadPeriods(check.State, check.Classes).Save(check.State);
         }
 
-        return kind.Prefix == HistoryStore.Prefix && check.State.Contains(key)
-            ? new HistoryStore(check.State, GrainPath.OfPrefix(key[kind.Prefix.Length..])).CompleteImport(
+        return kind.Prefix is HistoryStore.Prefix or GrainMetadata.Prefix
+            ? new HistoryStore(check.State, HistoryStore.SubjectOf(key)).CompleteImport(
                 key,
                 onUser: new ClientDirectory(check.State, []).ImportUser
             )

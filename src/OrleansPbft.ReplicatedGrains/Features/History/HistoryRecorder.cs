@@ -62,11 +62,10 @@ internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feat
     private void Write(StoredEntry entry)
     {
         var transaction = grain.Transaction;
-        var written = transaction.State.BytesWritten;
         var period = feature.PeriodOf(transaction, grain.Class);
-        var isFirst = new HistoryStore(transaction.State, grain.Path).Append(entry, period, grain.Exists);
+        var (isFirst, bytes) = new HistoryStore(transaction.State, grain.Path).Append(entry, period, grain.Exists);
         if (isFirst && grain.Class.History!.Days > 0)
             transaction.Ordered.Effects |= OperationEffects.Scheduled;
-        feature.Charge(transaction, transaction.State.BytesWritten - written);
+        feature.Charge(transaction, bytes);
     }
 }

@@ -18,8 +18,8 @@ internal readonly record struct HistoryHeader(long Last, long Erased, long Expir
 
 /// <summary>The history of one <i>subject</i>: a grain, or a built-in thing whose name begins with a tilde (ADR 0078).</summary>
 /// <remarks>
-/// The header and each entry are one row, and an entry's key follows from its number. So appending writes two rows,
-/// and a page is one scan. The keys include <see cref="HistoryHeader.Erased"/>, so an
+/// The header is in the subject's <see cref="GrainMetadata"/>. Each entry is a row, whose key follows from its number.
+/// So appending writes two rows, and a page is one scan. The keys include <see cref="HistoryHeader.Erased"/>, so an
 /// erasure deletes one prefix, and the later entries get another.
 /// </remarks>
 internal sealed class HistoryStore(ServiceState state, GrainPath subject)
@@ -29,48 +29,54 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
 
     private const int MaxPageBytes = 64 << 10;
 
-    private readonly string _header = Prefix + subject.Prefix;
+    private const string HeaderName = "history";
+
+    private readonly GrainMetadata _metadata = new(state, subject);
 
     /// <summary>The default if the subject has never had an entry.</summary>
-    public HistoryHeader Header => state.Get<HistoryHeader>(_header);
+    public HistoryHeader Header
+    {
+        get => _metadata.Find(HeaderName) is { } stored ? state.Decode<HistoryHeader>(stored) : default;
+        private set => _metadata.Set(HeaderName, state.Encode(value));
+    }
 
     /// <summary>Reads the stored retention of each class that has ever kept a history.</summary>
     public static List<ClassPeriod> ReadClasses(ServiceState state) => state.Get<List<ClassPeriod>>(ClassesKey) ?? [];
 
     /// <summary>True for the key of an entry of any history.</summary>
-    public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal) && !key.EndsWith('/');
+    public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal);
 
-    /// <summary>Predicts the header and the next entry.</summary>
-    public static PredictedRow Predict(GrainPath grain)
-    {
-        var key = Prefix + grain.Prefix;
-        return new(key, stored =>
-        {
-            var header = StoredRecords.Decode<HistoryHeader>(stored);
-            return EntriesOf(key, header) + Ordered(header.Last + 1);
-        });
-    }
+    /// <summary>Returns the subject of an entry's key, or of the key of a header in an export.</summary>
+    public static GrainPath SubjectOf(string key) =>
+        key.StartsWith(Prefix, StringComparison.Ordinal)
+            ? GrainPath.OfPrefix(key[Prefix.Length..])
+            : GrainPath.Parse(key[GrainMetadata.Prefix.Length..])
+                ?? throw new InvalidDataException("Its key lacks the grain's type or key.");
 
     /// <param name="existed">True if the subject existed before the call.</param>
-    /// <returns>True if the history had no entries, so that the sweeper may have new work.</returns>
-    public bool Append(StoredEntry call, int period = 0, bool existed = false)
+    /// <returns>
+    /// Whether the history had no entries, so that the sweeper may have new work, and the size of the new entries.
+    /// </returns>
+    public (bool IsFirst, long Bytes) Append(StoredEntry call, int period = 0, bool existed = false)
     {
         var header = Header;
         var wasEmpty = header.First > header.Last;
+        var before = state.BytesWritten;
         foreach (var entry in call.Split())
         {
             var followsGap = header.Last == 0 ? existed : header.Period != period;
             header = header with { Last = header.Last + 1, Period = period };
-            state.Put(
+            state.InsertBytes(
                 KeyOf(header, header.Last),
-                followsGap ? entry with { Notes = entry.Notes | HistoryNotes.FollowsGap } : entry
+                state.Encode(followsGap ? entry with { Notes = entry.Notes | HistoryNotes.FollowsGap } : entry)
             );
         }
 
-        state.Put(_header, header);
+        var bytes = state.BytesWritten - before; // without the header, whose row also holds the indexed values
+        Header = header;
         if (wasEmpty)
             Schedule(call.Time);
-        return wasEmpty;
+        return (wasEmpty, bytes);
     }
 
     /// <summary>Gets the time of the entry that is so many places before the newest; null if none is kept there.</summary>
@@ -86,8 +92,8 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         if (header.First > header.Last)
             return false;
         state.Delete(HistorySweeper.KeyOf(subject, TimeOf(header, header.First)));
-        state.DeletePrefix(EntriesOf(_header, header));
-        state.Put(_header, header with { Erased = header.Last });
+        state.DeletePrefix(EntriesOf(header));
+        Header = header with { Erased = header.Last };
         return true;
     }
 
@@ -134,7 +140,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         List<HistoryEntry> entries = [];
         var bytes = 0;
         var rows = state.RangeBytes(
-            EntriesOf(_header, header),
+            EntriesOf(header),
             Ordered(low),
             Ordered(high + 1),
             isDescending: !query.OldestFirst
@@ -161,18 +167,36 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         };
     }
 
+    /// <summary>Stores a line of an export. Of a grain's metadata it keeps only the header, because indexes are rebuilt.</summary>
+    /// <exception cref="InvalidDataException">Another line has a different header of this subject.</exception>
+    public void Import(string key, ReadOnlyMemory<byte> value)
+    {
+        if (!IsHeader(key))
+        {
+            state.PutBytes(key, value.Span);
+        }
+        else if ((IsEntry(key) ? value : GrainMetadata.Find(value, HeaderName)) is { } header)
+        {
+            if (_metadata.Find(HeaderName)?.Span.SequenceEqual(header.Span) == false)
+                throw new InvalidDataException($"An earlier line has another header of the history of {subject}.");
+            _metadata.Set(HeaderName, header.ToArray());
+        }
+    }
+
     /// <summary>Checks one row after an import has written all rows, and schedules the expiry of a header's entries.</summary>
     /// <param name="onUser">Gets the user of each entry that has one, because rc.3 kept no other record of users.</param>
     /// <returns>What is wrong with the row; null if nothing is.</returns>
     public string? CompleteImport(string key, Action<string> onUser)
     {
+        if (!IsEntry(key) && _metadata.Find(HeaderName) is null)
+            return null; // the line had only terms
         var header = Header;
         if (
             header is not { Last: > 0 and <= WireLimits.MaxNumber, Erased: >= 0, Expired: >= 0 }
             || Math.Max(header.Erased, header.Expired) > header.Last
         )
-            return $"the header {_header} is missing, or its numbers are out of range.";
-        if (key != _header)
+            return $"the header of {subject} is missing, or its numbers are out of range.";
+        if (!IsHeader(key))
             return
                 long.TryParse(
                     key.AsSpan(key.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1),
@@ -183,7 +207,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
                 && own <= header.Last
                 && key == KeyOf(header, own)
                 ? FindProblem(state.Get<StoredEntry>(key))
-                : $"the header {_header} counts no such entry.";
+                : $"the header of {subject} counts no such entry.";
         for (var number = header.First; number <= header.Last; number++)
         {
             if (state.Get<StoredEntry>(KeyOf(header, number)) is not { } entry)
@@ -195,6 +219,9 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         Save(header);
         return null;
     }
+
+    /// <summary>True for the line of an export that may have a header. In 1.0.0-rc.3, it was a row before the entries.</summary>
+    private static bool IsHeader(string key) => !IsEntry(key) || key.EndsWith('/');
 
     /// <summary>Makes sure that an imported entry cannot keep its page from being read.</summary>
     private static string? FindProblem(StoredEntry? entry)
@@ -225,7 +252,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     /// <summary>Writes the header of a history that the sweeper has no row for.</summary>
     private void Save(HistoryHeader header)
     {
-        state.Put(_header, header);
+        Header = header;
         if (header.First <= header.Last)
             Schedule(TimeOf(header, header.First));
     }
@@ -246,10 +273,13 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         return stored.Value;
     }
 
-    private static string EntriesOf(string headerKey, HistoryHeader header) =>
-        string.Create(CultureInfo.InvariantCulture, $"{headerKey}{header.Erased}/");
+    private string EntriesOf(HistoryHeader header) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Prefix}{subject.Name}/{subject.Key.Length}/{subject.Key}/{header.Erased}/"
+        );
 
-    private string KeyOf(HistoryHeader header, long number) => EntriesOf(_header, header) + Ordered(number);
+    private string KeyOf(HistoryHeader header, long number) => EntriesOf(header) + Ordered(number);
 
     /// <summary>Writes a number so that it sorts as text, after a letter for its length: a9, b10.</summary>
     private static string Ordered(long number)

@@ -28,7 +28,7 @@ internal readonly struct RetentionChange(GrainClass grain, ClassPeriod stored)
     public Removal Describe(ServiceState state)
     {
         var prefix = $"{HistoryStore.Prefix}{grain.Name}/";
-        var entries = state.Keys(prefix).Where(key => HistoryStore.IsEntry(prefix + key));
+        var entries = state.Keys(prefix);
         var example = entries.FirstOrDefault() is { } first ? $"{GrainPath.OfPrefix($"{grain.Name}/{first}")}" : null;
         var earlier = stored.Days is int days and > 0 ? Removal.DescribeCount(days, "day") : "never";
         return new(

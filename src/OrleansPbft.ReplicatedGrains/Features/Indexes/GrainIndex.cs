@@ -87,6 +87,13 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
                 .OrderBy(static index => index.Name, StringComparer.Ordinal),
         ];
 
+    /// <summary>Reads the names of the class and the index in a <see cref="Definition"/>.</summary>
+    public static (string Grain, string Index) NamesIn(string definition)
+    {
+        var dot = definition.LastIndexOf('.');
+        return (definition[..dot], definition[(dot + 1)..definition.LastIndexOf('/')]);
+    }
+
     /// <summary>Says why the property cannot be indexed; null if it can.</summary>
     public string? FindProblem()
     {

@@ -51,7 +51,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
             return;
         var stored = Read(state);
         foreach (var removed in stored.Entries.Where(entry => !_declared.ContainsKey(entry.Definition)))
-            state.DeletePrefix(removed.Rows);
+            Drop(state, removed, operation);
 
         List<Entry> entries = [];
         foreach (var (definition, index) in _declared)
@@ -84,6 +84,17 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         }
 
         return prefix;
+    }
+
+    private static void Drop(ServiceState state, Entry index, GrainOperation operation)
+    {
+        state.DeletePrefix(index.Rows);
+        var (grain, name) = GrainIndex.NamesIn(index.Definition);
+        if (state.Keys(GrainMetadata.KeyOf(new(grain, "")), isDescending: true).FirstOrDefault() is not { } last)
+            return;
+        var now = operation.Context.Timestamp.Microseconds;
+        new Reminders(state).Add(new IndexDrop(grain, Key: "", name, now, index.Rows, last));
+        operation.Effects |= OperationEffects.Scheduled;
     }
 
     /// <summary>True if the state has exactly the indexes of the classes.</summary>

@@ -62,7 +62,7 @@ internal sealed class IndexFeature : CallFeature
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
         from prefix in grain.Indexes.Select(rows.Classes.Indexes.PredictPrefix).OfType<string>()
         from path in paths
-        select IndexStore.Predict(prefix, path.Key);
+        select IndexStore.Predict(prefix, path);
 
     public override void FindLosses(StoredStateCheck check)
     {
@@ -85,9 +85,10 @@ internal sealed class IndexFeature : CallFeature
         }
     }
 
-    /// <summary>Leaves out a fill, because the new cluster fills all indexes again.</summary>
+    /// <summary>Leaves out the scans, because an import keeps no term, and the new cluster fills all indexes again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
-        kind.Prefix == Reminders.ByTime && GrainImport.IsOfType(value, IndexFill.Kind);
+        kind.Prefix == Reminders.ByTime
+        && (GrainImport.IsOfType(value, IndexFill.Kind) || GrainImport.IsOfType(value, IndexDrop.Kind));
 
     private static IndexQuery QueryOf(BuiltInCall call) => new(call.Transaction, call.Class, call.Transaction.Caller);
 

@@ -17,8 +17,6 @@ internal sealed record IndexFill(
     /// <summary>The discriminator of this kind of work in its stored form.</summary>
     public const string Kind = "fill";
 
-    private const int OutcomeBytesPerChar = 16; // three bytes in each of two rows, and room for the rest of the outcome
-
     public override string Describe() => "fill of the index";
 
     public override void Run(GrainTransaction transaction)
@@ -39,12 +37,7 @@ internal sealed record IndexFill(
 
         transaction.UseSchema(store.Index.Grain);
         var (call, probe) = (transaction.Call!, new IndexProbe(transaction));
-        var (terms, next) = ReadSlice(
-            transaction,
-            store,
-            probe,
-            call.Runner.Options.MaxOutcomeBytes / OutcomeBytesPerChar
-        );
+        var (terms, next) = ReadSlice(transaction, store, probe, MaxCharsOf(transaction));
         call.Steps += probe.Steps;
         if (probe.Failure is var (failed, reason))
             call.Runner.Observer?.OnFailed($"The getter of the index {Grain}/{failed}.{Name}", reason);

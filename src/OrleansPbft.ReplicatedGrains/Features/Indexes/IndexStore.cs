@@ -5,8 +5,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The rows of one index.</summary>
 /// <remarks>
-/// A listed grain has two rows. Queries scan the first, whose key is the term and the grain's key. The second has the
-/// term under the grain's key, so that removing the first needs neither the old state nor the old code.
+/// Queries scan the <em>listings</em>: rows whose keys are a term and a grain's key. The grain's
+/// <see cref="GrainMetadata"/> has the term too, so that removing a listing needs neither the old state nor the old code.
 /// </remarks>
 internal sealed class IndexStore(ServiceState state, GrainIndex index, string prefix)
 {
@@ -14,9 +14,10 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
     public const string Failed = "";
 
     private const string ByTerm = "t/";
-    private const string ByKey = "k/";
     private const string Unindexed = "u/";
     private const string StatusKey = "status";
+
+    private readonly string _nameOfTerm = NameOfTerm(prefix);
 
     public GrainIndex Index => index;
 
@@ -30,15 +31,21 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
             Unindexed: 0
         );
 
-    /// <summary>Predicts the two rows that a grain has now.</summary>
-    public static PredictedRow Predict(string rows, string key) =>
-        new(rows + ByKey + key, term => rows + ByTerm + StoredRecords.Decode<string>(term) + key);
+    /// <summary>Returns the name under which the <see cref="GrainMetadata"/> has a term: the number in the index's prefix.</summary>
+    public static string NameOfTerm(string rows) => rows[IndexCatalog.Prefix.Length..^1];
+
+    /// <summary>Predicts a grain's metadata, and the listing that it names.</summary>
+    public static PredictedRow Predict(string rows, GrainPath grain) =>
+        new(GrainMetadata.KeyOf(grain), metadata =>
+            ReadTerm(GrainMetadata.Find(metadata, NameOfTerm(rows))) is { } term
+                ? rows + ByTerm + term + grain.Key
+                : null
+        );
 
     public void Save(IndexStatus status) => state.Put(prefix + StatusKey, status);
 
     /// <summary>Returns the term of a grain, or <see cref="Failed"/>; null if the grain is not listed.</summary>
-    public string? FindTerm(string key) =>
-        state.FindBytes(prefix + ByKey + key) is { } bytes ? new MessagePackReader(bytes).ReadString() : null;
+    public string? FindTerm(string key) => ReadTerm(MetadataOf(key).Find(_nameOfTerm));
 
     /// <param name="term">A term, or <see cref="Failed"/>; null to remove the grain.</param>
     public void Set(string key, string? term)
@@ -52,15 +59,9 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
         if (old is not null)
             state.DeleteExisting(RowOf(key, old), "a grain is listed under its stored term");
 
-        if (term is null)
-        {
-            state.Delete(prefix + ByKey + key);
-        }
-        else
-        {
-            state.PutBytes(RowOf(key, term), [MessagePackCode.True]);
-            PutText(prefix + ByKey + key, term);
-        }
+        if (term is not null) // the metadata has shown that the grain has no other listing
+            state.InsertBytes(RowOf(key, term), [MessagePackCode.True]);
+        MetadataOf(key).Set(_nameOfTerm, term is null ? null : Encode(term));
 
         if ((old is Failed || term is Failed) && Status is var status)
             Save(status with { Unindexed = status.Unindexed + (term is Failed ? 1 : -1) });
@@ -72,6 +73,20 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
 
     public KeyPage ListUnindexed(string? after, int limit) => KeyPages.List(state, prefix + Unindexed, after, limit);
 
+    private static string? ReadTerm(ReadOnlyMemory<byte>? stored) =>
+        stored is { } bytes ? new MessagePackReader(bytes).ReadString() : null;
+
+    private static byte[] Encode(string term)
+    {
+        using var buffer = MessagePackBuffer.Rent();
+        var writer = new MessagePackWriter(buffer.Bytes);
+        writer.Write(term);
+        writer.Flush();
+        return buffer.Bytes.WrittenSpan.ToArray();
+    }
+
+    private GrainMetadata MetadataOf(string key) => new(state, new(index.Grain.Name, key));
+
     private string RowOf(string key, string term) => prefix + (term is Failed ? Unindexed : ByTerm) + term + key;
 
     private string KeyIn(string row)
@@ -80,14 +95,5 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
         for (var parts = 0; parts < index.Layout.Parts.Length; parts++)
             start = row.IndexOf(OrderedKey.Terminator, start, StringComparison.Ordinal) + OrderedKey.Terminator.Length;
         return row[start..];
-    }
-
-    private void PutText(string key, string text)
-    {
-        using var buffer = MessagePackBuffer.Rent();
-        var writer = new MessagePackWriter(buffer.Bytes);
-        writer.Write(text);
-        writer.Flush();
-        state.PutBytes(key, buffer.Bytes.WrittenSpan);
     }
 }

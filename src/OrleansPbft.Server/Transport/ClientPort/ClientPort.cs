@@ -21,7 +21,7 @@ internal sealed class ClientPort(
     IClientGateway gateways,
     IOptions<ClientPortOptions> options,
     IMeterFactory meters,
-    TimeProvider time,
+    CoalescingTimeProvider time,
     ILogger<ClientPort> log
 ) : IHostedLifecycleService
 {

@@ -14,6 +14,7 @@ internal static class ClientPortExtensions
     {
         services.AddMetrics();
         services.TryAddSingleton(TimeProvider.System);
+        services.TryAddSingleton<CoalescingTimeProvider>();
         services.TryAddSingleton<ClientPort>();
 
         // Services stop in reverse order, so the first service stops last. The port thus stays open while a stopping

@@ -115,7 +115,7 @@ public sealed class PrefetcherTests
         }
     }
 
-    private static long MissesOf(ReplicaUnderTest replica) => replica.State.Caches[1].Misses;
+    private static long MissesOf(ReplicaUnderTest replica) => replica.State.Caches[1].Counts.Misses;
 
     private static IEnumerable<byte[]> Puts(int group) =>
         Enumerable.Range(0, Keys).Select(key => KeyValueOperation.Put($"{group}/{key}/value", new byte[1]));

@@ -12,7 +12,7 @@ public sealed class WorkTests
     [Theory]
     [InlineData("steps", 5)]
     [InlineData("failures", 4)]
-    [InlineData("results", 41)]
+    [InlineData("results", 42)]
     [InlineData("misfits", 32)]
     public void Requests_beyond_the_work_limit_of_a_client_are_deferred(string kind, int executed)
     {

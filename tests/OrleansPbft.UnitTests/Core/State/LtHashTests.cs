@@ -69,6 +69,23 @@ public sealed class LtHashTests
         }
     }
 
+    [Fact]
+    public void A_machine_without_AVX_512_computes_the_same_output()
+    {
+        var (interleaved, actual, expected) = (new byte[LtHash.Bytes], new byte[LtHash.Bytes], new byte[LtHash.Bytes]);
+        var input = new byte[Blake3Xof.MaxInputBytes];
+        new Random(1).NextBytes(input);
+        for (var length = 1; length <= input.Length; length++)
+        {
+            Blake3.Hasher.Hash(input.AsSpan(0, length), expected);
+
+            Blake3Xof.HashInterleaved(input.AsSpan(0, length), interleaved, isPortable: true);
+            Blake3Xof.Deinterleave(interleaved, actual, isPortable: true);
+
+            Assert.Equal(expected, actual);
+        }
+    }
+
     private static LtHash Of(params string[] elements)
     {
         var hash = new LtHash();

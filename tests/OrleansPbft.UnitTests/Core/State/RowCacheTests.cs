@@ -4,18 +4,21 @@ namespace OrleansPbft.Core.Tests;
 public sealed class RowCacheTests
 {
     private const int Capacity = 100;
+    private const int ValueBytes = 200;
 
     private readonly StateBuffer _buffer = new(
         StateSnapshot.Empty([""], new MemoryStateStorage()),
-        cacheBytes: Capacity * (RowAt(0).Size + RowCache.RowOverheadBytes)
+        cacheBytes: Capacity * RowCache.MemoryOf(RowAt(0))
     );
 
     private TableBuffer Table => _buffer.Tables[0];
 
     [Theory]
-    [InlineData(150)]
-    [InlineData(2000)]
-    public void The_cache_always_shows_the_current_checkpoint(int keys)
+    [InlineData(150, 0)]
+    [InlineData(150, 2000)] // packed and large rows, which change their sizes
+    [InlineData(2000, 300)]
+    [InlineData(2000, 300, 1000)] // a checkpoint may come before the cache has taken the previous one
+    public void The_cache_always_shows_the_current_checkpoint(int keys, int maxBytes, int interval = 100)
     {
         var random = new Random(keys);
         var versions = new long?[keys];
@@ -24,8 +27,10 @@ public sealed class RowCacheTests
         {
             var (written, read) = (random.Next(keys), random.Next(keys));
             versions[written] = random.Next(3) == 0 ? null : step;
-            Table.Apply(versions[written] is null ? Row.Removal(KeyOf(written)) : RowAt(written, step));
-            if (step % 100 == 0)
+            Table.Apply(
+                versions[written] is null ? Row.Removal(KeyOf(written)) : RowAt(written, step, random.Next(maxBytes))
+            );
+            if (step % interval is 0 or 7)
                 checkpoints.Add(Checkpoint());
             var source = checkpoints[^Math.Min(checkpoints.Count, random.Next(1, 4))];
             Table.Cache.Load(KeyOf(random.Next(keys)), source, source.Rows);
@@ -63,24 +68,39 @@ public sealed class RowCacheTests
     }
 
     [Fact]
-    public void The_cache_holds_as_many_rows_as_its_limit_allows()
+    public void The_cache_holds_nearly_as_many_rows_as_its_limit_allows()
     {
         Store(first: 0, count: 10 * Capacity);
         Read(first: 0, count: 550);
 
-        Assert.Equal(0, CountMisses(() => Read(first: 550 - Capacity, count: Capacity)));
-        Assert.Equal(1, CountMisses(() => Read(first: 549 - Capacity, count: 1)));
+        Assert.InRange(
+            Enumerable.Range(0, 550).Count(key => Table.Cache.Contains(KeyOf(key))),
+            0.75 * Capacity,
+            Capacity
+        );
+        Assert.Equal(0, CountMisses(() => Read(first: 550 - (Capacity / 2), count: Capacity / 2)));
+    }
+
+    [Fact]
+    public void An_insert_costs_no_look_up_but_tests_notice_if_its_key_has_a_row()
+    {
+        Store(first: 0, count: 2);
+        var table = new StateTable(Table);
+
+        Assert.Equal(0, CountMisses(() => table.Insert(new("key/"u8, version: 1, []))));
+        Assert.Throws<System.Diagnostics.UnreachableException>(() => table.Insert(RowAt(1)));
     }
 
     private static byte[] KeyOf(int number) => Make.Bytes($"key/{number:d6}");
 
-    private static Row RowAt(int key, long version = 1) => new(KeyOf(key), version, []);
+    private static Row RowAt(int key, long version = 1, int bytes = ValueBytes) =>
+        new(KeyOf(key), version, new byte[bytes]);
 
     private long CountMisses(Action action)
     {
-        var before = Table.Cache.Misses;
+        var before = Table.Cache.Counts.Misses;
         action();
-        return Table.Cache.Misses - before;
+        return Table.Cache.Counts.Misses - before;
     }
 
     private void Read(int first, int count) =>

@@ -128,13 +128,13 @@ public sealed class SessionTableTests
     }
 
     [Fact]
-    public void When_results_exceed_those_of_256_full_sessions_the_oldest_large_ones_are_dropped()
+    public void When_results_exceed_those_of_32_full_sessions_the_oldest_large_ones_are_dropped()
     {
         _state = new(
             Options with
             {
                 MaxSessions = 4096,
-                MaxSessionReplyBytes = 4096,
+                MaxSessionReplyBytes = 32 << 10,
                 CheckpointInterval = 1,
             },
             new(42),

@@ -50,6 +50,7 @@ public sealed class DonorOrderTests
                 CheckpointInterval = K,
                 LogWindow = 2 * K,
                 MaxBatchBytes = 4 << 20,
+                MaxChangedWeight = 64 << 20, // no early checkpoint
             }
         );
         cluster.Submit(Make.Ping());
