@@ -60,7 +60,7 @@ internal sealed record ConsoleIo
     /// <summary>True if errors and progress go to a terminal.</summary>
     public bool ReportsToTerminal { get; init; }
 
-    /// <summary>True if a terminal should have colours, as NO_COLOR and TERM say.</summary>
+    /// <summary>True if a terminal should have colours, according to NO_COLOR and TERM.</summary>
     public bool WantsColour { get; init; }
 
     /// <summary>True if text on standard output can be replaced later.</summary>
@@ -99,7 +99,7 @@ internal sealed record ConsoleIo
     /// <summary>Waits until the user presses Enter. Returns at once by default.</summary>
     public Func<CancellationToken, Task> EnterAsync { get; init; } = static _ => Task.CompletedTask;
 
-    /// <summary>Reads a line from the terminal without showing it; null if standard input is no terminal.</summary>
+    /// <summary>Reads a line from the terminal without showing it; null if standard input is not a terminal.</summary>
     public Func<CancellationToken, Task<string>>? ReadSecretAsync { get; init; }
 
     /// <summary>

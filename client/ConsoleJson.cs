@@ -5,7 +5,7 @@ using System.Text.Json.Serialization;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>Serializes the console's answers, with members in camel case, and ids as numbers or strings.</summary>
+/// <summary>Serializes the console's answers, with properties in camel case, and ids as numbers or strings.</summary>
 internal static class ConsoleJson
 {
     public static readonly JsonSerializerOptions OneLine = new()
@@ -17,11 +17,8 @@ internal static class ConsoleJson
         {
             new JsonStringEnumConverter(),
             new WriteAs<View>(static view => view.Number),
-            new WriteAs<SequenceNumber>(static sequence => sequence.Value),
             new WriteAs<ReplicaId>(static replica => replica.Index),
             new WriteAs<ReplicaSet>(static replicas => replicas.ToIndexes()),
-            new WriteAs<ClusterId>(static cluster => cluster.ToString()),
-            new WriteAs<ClientId>(static client => client.ToString()),
             new WriteAs<Digest>(static digest => digest.ToHex()),
         },
     };

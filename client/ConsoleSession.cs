@@ -27,7 +27,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
     {
         // Replace a lost connection, to learn at once whether the cluster is gone or a different cluster now has its
         // address.
-        if (_target?.Options != target.Options || _timeout != timeout || !IsConnected)
+        if (_target?.HasSameOptions(target) != true || _timeout != timeout || !IsConnected)
             await DisconnectAsync();
         if (_client is not null)
             return _client;
@@ -37,7 +37,7 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         if (_cluster is { } before && before != cluster.Id)
         {
             await notices.WriteLineAsync(
-                $"This is another cluster than before: {cluster.Id}. It does not have the entries of {before}."
+                $"This is a different cluster than before: {cluster.Id}. It does not have the entries of {before}."
             );
         }
 

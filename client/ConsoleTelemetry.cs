@@ -6,7 +6,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ClientConsole;
 
 /// <summary>
-/// Exports the traces and metrics of the console's clients, if the environment says so. The trace of a request begins
+/// Exports the traces and metrics of the console's clients, if OTLP is configured. The trace of a request begins
 /// with the client's span.
 /// </summary>
 internal static class ConsoleTelemetry

@@ -15,12 +15,12 @@ internal static class Failures
             PbftTimeoutException timeout => Of(ExitCode.NoQuorum, timeout),
             PbftOutcomeUnknownException unknown => Of(ExitCode.NoQuorum, unknown),
             PbftBusyException busy => Of(ExitCode.Busy, busy),
-            PbftRefusedException { Status: 404 } missing => Of(ExitCode.NotFound, missing),
-            PbftRefusedException { Status: 400 } refused => Of(ExitCode.Usage, refused),
-            PbftRefusedException { Status: 401 } refused => CommandOutput.Error(
+            PbftRefusedException { StatusCode: 404 } missing => Of(ExitCode.NotFound, missing),
+            PbftRefusedException { StatusCode: 400 } refused => Of(ExitCode.Usage, refused),
+            PbftRefusedException { StatusCode: 401 } refused => CommandOutput.Error(
                 ExitCode.Failure,
                 refused.Code,
-                $"{refused.Message} The console takes it from the environment variable Pbft__Client__Token, or else from the file token in your member's folder, if that has only one.",
+                $"{refused.Message} The console reads the token from the environment variable Pbft__Client__Token, or else from the file token in your member's folder, if that file contains only one token.",
                 new { mayHaveExecuted = false }
             ),
             PbftOperationException { Details: { } thrown } failure => CommandOutput.Error(

@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace OrleansPbft.ClientConsole;
 
-/// <summary>The pages of the manual, which the console carries so that messages can point to help of their release.</summary>
+/// <summary>The manual's pages, embedded so that messages can refer to the help for the same release.</summary>
 internal static class Manual
 {
     private const string Prefix = "manual/"; // the project file names the resources manual/FOLDER/NAME.md

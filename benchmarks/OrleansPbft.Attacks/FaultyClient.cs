@@ -89,7 +89,7 @@ internal sealed class FaultyClient(
             );
             var to = attack.IsStaggered
                 ? ReplicaSet.Empty.With(new((int)(number % _limits.Replicas)))
-                : connection.Cluster.Cluster.All;
+                : connection.Cluster.Size.All;
             do
             {
                 connection.Transport.Send(to, call.Envelope, trace: default);

@@ -33,7 +33,7 @@ internal sealed class FaultReport(Uri endpoint, int clients)
         try
         {
             Console.WriteLine($"{clients} clients, each with one increment in flight, at {endpoint}");
-            var measuring = report.MeasureAsync(connection.Cluster.Cluster, failures);
+            var measuring = report.MeasureAsync(connection.Cluster.Size, failures);
             await LoadGenerator.RunUntilAsync(clients, measuring, caller =>
                 report.IncrementAsync(callers[caller], prefix, caller)
             );

@@ -51,7 +51,7 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
         using var key = KeyFile.LoadOrCreate(Path.Combine(folder, $"{name}.pem"));
         var authority = await GetAuthorityAsync();
         var whole = $"{name}@{Workload.Domain}";
-        await authority.EnrollAsync(KeyConsent.Create(key, ConsentedPartOf(whole)), whole, []);
+        await authority.EnrollClientAsync(KeyConsent.Create(key, ConsentedPartOf(whole)), whole, []);
     }
 
     public async ValueTask DisposeAsync()

@@ -89,7 +89,7 @@ public sealed class Teller : ReplicatedGrain, ITeller
     public async Task<long> Balance() => _balance;
 }
 
-public sealed class Branch([FromKeyedServices("history")] IDurableList<Posting> history) : ReplicatedGrain, IBranch
+public sealed class Branch([FromKeyedServices("history")] IReplicatedList<Posting> history) : ReplicatedGrain, IBranch
 {
     private long _balance;
 

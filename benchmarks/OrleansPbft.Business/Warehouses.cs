@@ -60,10 +60,10 @@ public sealed class Stock
 }
 
 public sealed class District(
-    [FromKeyedServices("customers")] IDurableDictionary<int, Customer> customers,
-    [FromKeyedServices("orders")] IDurableDictionary<int, OrderHeader> orders,
-    [FromKeyedServices("lines")] IDurableDictionary<(int Order, int Line), OrderLine> lines,
-    [FromKeyedServices("undelivered")] IDurableQueue<int> undelivered
+    [FromKeyedServices("customers")] IReplicatedDictionary<int, Customer> customers,
+    [FromKeyedServices("orders")] IReplicatedDictionary<int, OrderHeader> orders,
+    [FromKeyedServices("lines")] IReplicatedDictionary<(int Order, int Line), OrderLine> lines,
+    [FromKeyedServices("undelivered")] IReplicatedQueue<int> undelivered
 ) : ReplicatedGrain, IDistrict
 {
     public const int PerWarehouse = 10;
@@ -102,7 +102,7 @@ public sealed class District(
     public async Task<int> LineCount() => lines.Count;
 }
 
-public sealed class Warehouse([FromKeyedServices("stock")] IDurableDictionary<int, Stock> stocks)
+public sealed class Warehouse([FromKeyedServices("stock")] IReplicatedDictionary<int, Stock> stocks)
     : ReplicatedGrain,
         IWarehouse
 {
@@ -136,7 +136,7 @@ public sealed class Warehouse([FromKeyedServices("stock")] IDurableDictionary<in
         stocks.Range(first, first + count).Sum(entry => (long)entry.Value.Sold);
 }
 
-public sealed class PriceList([FromKeyedServices("items")] IDurableDictionary<int, Item> catalog)
+public sealed class PriceList([FromKeyedServices("items")] IReplicatedDictionary<int, Item> catalog)
     : ReplicatedGrain,
         IPriceList
 {

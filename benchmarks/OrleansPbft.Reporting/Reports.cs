@@ -28,8 +28,11 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
     )
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddSingleton<IPbftClient>(client);
         builder.Services.AddPbftProjection<Reports>(
+#if RC3
             _ => Task.FromResult(client),
+#endif
             Map,
             options =>
             {

@@ -20,7 +20,7 @@ public sealed class CustomerState
 }
 
 [AllowRead(GrainData.Changes)]
-public sealed class Shop([FromKeyedServices("sold")] IDurableDictionary<string, int> sold) : ReplicatedGrain, IShop
+public sealed class Shop([FromKeyedServices("sold")] IReplicatedDictionary<string, int> sold) : ReplicatedGrain, IShop
 {
     public const int Items = 100;
 

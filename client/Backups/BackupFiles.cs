@@ -7,7 +7,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>Summarizes a verified backup file, which holds the replicated state at one checkpoint.</summary>
-/// <param name="Cluster">The cluster's configuration history, up to the epoch of the saved state.</param>
+/// <param name="Cluster">The cluster file, with all epochs up to that of the saved state.</param>
 /// <param name="Signers">
 /// The members that signed the checkpoint. Empty for the first state of an epoch, which <paramref name="Cluster"/>
 /// already certifies.
@@ -21,7 +21,7 @@ internal sealed record BackupSummary(
     long Entries
 );
 
-/// <summary>Fetches, verifies and exports backups. None of this holds the state in memory.</summary>
+/// <summary>Fetches, verifies and exports backup files, without loading the whole state into memory.</summary>
 internal static class BackupFiles
 {
     private const int ProgressEveryEntries = 100_000;
@@ -122,7 +122,7 @@ internal static class BackupFiles
                             or HttpRequestError.ProxyTunnelError
                     }
                     ? $"No silo answers at {silo}. Is it running? {failure.Message}"
-                    : $"The silo at {silo} gave no whole backup. Its log says why, such as damage that its replica is repairing now. Try again. {failure.Message}",
+                    : $"The silo at {silo} did not send a complete backup. Its log gives the cause, such as damage that its replica is repairing. Try again. {failure.Message}",
                 mayHaveExecuted: false,
                 failure
             );

@@ -1,6 +1,6 @@
 namespace OrleansPbft.ClientConsole.Backups;
 
-/// <summary>A silo's program has refused its task. The message has the reasons, and may have several lines.</summary>
+/// <summary>Thrown when a silo's program rejects its task. The message, which may span lines, explains why.</summary>
 internal sealed class OfflineTaskException(string message) : Exception(message)
 {
     /// <summary>Further lines are indented, so that a line break in an imported key cannot forge another message.</summary>

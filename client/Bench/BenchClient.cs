@@ -42,7 +42,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         }
     }
 
-    private async Task<BundleOutcome> SubmitAsync(
+    private async Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> bundle,
         BenchGate gate,
         BenchTally tally,
@@ -65,12 +65,12 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
         }
     }
 
-    private Task<BundleOutcome> SendAsync(
+    private Task<BundleAnswer> SendAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> bundle,
         CancellationToken cancellationToken
     ) => source.IsQuery ? client.QueryAsync(bundle, cancellationToken) : client.SubmitAsync(bundle, cancellationToken);
 
-    private void Check(BundleOutcome outcome, int operations, BenchTally tally)
+    private void Check(BundleAnswer outcome, int operations, BenchTally tally)
     {
         if (outcome.Results.Length != operations)
             tally.OnError("WrongNumberOfResults");
@@ -79,7 +79,7 @@ internal sealed class BenchClient(IPbftClient client, OperationSource source, Ti
             var result = outcome.Results[i];
             if (result.Status != ExecutionStatus.Done)
                 tally.OnError(result.Status.ToString());
-            else if (!source.Allows(i, KeyValueResult.OutcomeOf(result.Data.Span)))
+            else if (!source.Allows(i, KeyValueResult.StatusOf(result.Data.Span)))
                 tally.OnError("WrongResult");
         }
     }

@@ -63,7 +63,7 @@ internal sealed record BenchOptions
         Require(Clients is >= 1 and <= 10_000, "--clients must be 1 to 10000.");
         Require(
             Concurrency >= 1 && (long)Concurrency * Clients <= 16_384,
-            "--concurrency must be 1 or more, and all clients together can have 16384 callers."
+            "--concurrency must be 1 or more, and all clients together can have at most 16384 callers."
         );
         Require(Bundle is >= 1 and <= 65_535, "--bundle must be 1 to 65535.");
         Require(
@@ -94,13 +94,13 @@ internal sealed record BenchOptions
         );
         Require(
             bytes <= limits.MaxRequestBytes,
-            $"A request would have up to {bytes} bytes, but this cluster allows {limits.MaxRequestBytes} (MaxRequestBytes). "
+            $"A request would be up to {bytes} bytes long, but this cluster allows {limits.MaxRequestBytes} (MaxRequestBytes). "
                 + "Lower --bundle or --payload."
         );
         var results = (long)Bundle * (OperationSource.ResultOverheadBytes + Payload);
         Require(
             Reads == 0 || results <= limits.MaxResultBytes,
-            $"Results would have up to {results} bytes, but this cluster allows {limits.MaxResultBytes} (MaxResultBytes). "
+            $"Results would be up to {results} bytes long, but this cluster allows {limits.MaxResultBytes} (MaxResultBytes). "
                 + "Lower --bundle or --payload."
         );
         return problems;

@@ -143,7 +143,7 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
             Errors = tally.Errors,
             Busy = tally.Busy,
             EndedEarly = endedEarly,
-            N = _clients[0].Cluster.Cluster.Replicas,
+            N = _clients[0].Cluster.Size.Replicas,
             View = status?.View,
             Replicas = [.. (status?.Replicas ?? []).Select(BenchReplica.Of)],
             StatusProblem = problem,

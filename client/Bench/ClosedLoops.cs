@@ -46,6 +46,6 @@ internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io)
                 + $"one of them with: {gaveUp[0].GaveUpBecause}";
         }
 
-        return wasCancelled ? "It was stopped before its end." : null;
+        return wasCancelled ? "The benchmark was stopped before its end." : null;
     }
 }

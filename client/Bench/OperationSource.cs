@@ -62,10 +62,8 @@ internal sealed class OperationSource
     }
 
     /// <summary>True if an operation of the last bundle can have this outcome.</summary>
-    public bool Allows(int index, KeyValueOutcome outcome) =>
-        _isRead[index]
-            ? outcome is KeyValueOutcome.Found or KeyValueOutcome.NotFound
-            : outcome is KeyValueOutcome.Written;
+    public bool Allows(int index, KeyValueStatus outcome) =>
+        _isRead[index] ? outcome is KeyValueStatus.Found or KeyValueStatus.NotFound : outcome is KeyValueStatus.Written;
 
     private bool DrawIsRead() => _random.Between(0, 99) < _options.Reads;
 

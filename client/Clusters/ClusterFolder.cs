@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
-/// A folder with one subfolder for each member of a cluster, as 'keys init' creates it. A subfolder has the member's
+/// A folder with one subfolder for each member of a cluster, as 'keys init' creates it. A subfolder holds the member's
 /// keys and the cluster file.
 /// </summary>
 /// <param name="directory">The folder, as the user has named it.</param>
@@ -46,7 +46,9 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             );
         var known = all.Select(static silo => silo.Name).ToArray();
         return names.Except(known).FirstOrDefault() is { } unknown
-            ? throw new UsageException($"{directory} has no member {unknown}, but {string.Join(", ", known)}.")
+            ? throw new UsageException(
+                $"{directory} has no member {unknown}. Its members are {string.Join(", ", known)}."
+            )
             : [.. all.Where(silo => names is [] || names.Contains(silo.Name))];
     }
 

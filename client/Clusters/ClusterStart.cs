@@ -101,7 +101,7 @@ internal sealed class ClusterStart(StartOptions options, ParseResult parse, Cons
         var stopped = Array.FindAll(wanted, static silo => !silo.IsRunning);
         if (stopped is [])
         {
-            Notify("Nothing was started or changed, because the silos run already.");
+            Notify("Nothing was started or changed, because the silos are already running.");
             return [];
         }
 

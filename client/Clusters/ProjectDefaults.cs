@@ -2,7 +2,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
 /// The file cluster-defaults.json beside a silo's project. 'cluster start --project' founds a new cluster with these
-/// values, unless its command line has others.
+/// values, unless its command line overrides them.
 /// </summary>
 /// <param name="Orleans">
 /// The default of --orleans, which joins the silos into one Orleans cluster instead of running them independently.

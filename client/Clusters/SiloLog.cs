@@ -2,7 +2,7 @@ using System.Text;
 
 namespace OrleansPbft.ClientConsole.Clusters;
 
-/// <summary>Writes a silo's log file. A full disk loses lines, but neither blocks nor ends the silo.</summary>
+/// <summary>Writes a silo's log file. If the disk is full, lines are dropped, and the silo keeps running.</summary>
 internal sealed class SiloLog(Stream file)
 {
     private readonly Lock _gate = new();

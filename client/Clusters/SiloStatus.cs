@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole.Clusters;
 /// <param name="Replica">
 /// The index of the member's replica; null if the member is not in the current configuration.
 /// </param>
-/// <param name="Endpoint">The address of its HTTP API; null if the folder does not say.</param>
+/// <param name="Endpoint">The address of the silo's HTTP API; null if the folder does not specify one.</param>
 internal sealed record SiloStatus(
     [property: JsonIgnore] SiloFolder Folder,
     int? Replica,

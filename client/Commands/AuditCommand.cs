@@ -50,7 +50,7 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
             catch (PbftException outage)
                 when (outage is PbftTimeoutException or PbftBusyException or PbftConnectionException)
             {
-                const string Message = "The cluster does not answer. The audit goes on when it does.";
+                const string Message = "The cluster does not answer. The audit continues when it does.";
                 output = CommandOutput.Error(ExitCode.NoQuorum, outage.Code, Message);
             }
             catch (OperationCanceledException) when (cancelled.IsCancellationRequested)
@@ -72,7 +72,7 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
         var folder = await AuditFolder.OpenAsync(root.FullName, client.Cluster, cancelled);
         if (folder.Cluster.Id != client.Cluster.Id)
             throw new InvalidDataException(
-                $"{root} has the ledger of the cluster {folder.Cluster.Id}, and this is {client.Cluster.Id}. A new or recovered cluster has a new ledger. Give it a new folder."
+                $"{root} contains the ledger of the cluster {folder.Cluster.Id}, and this is {client.Cluster.Id}. A new or recovered cluster has a new ledger. Give it a new folder."
             );
         var auditor = new Auditor(client, folder, io);
         await auditor.CatchUpAsync(cancelled);

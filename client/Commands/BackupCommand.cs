@@ -31,11 +31,11 @@ internal static class BackupCommand
             });
             var staleness = missingBatches switch
             {
-                0 => "It has everything that the cluster had executed when this command began.",
-                null => "It may be stale: the cluster does not answer, so nothing shows what it lacks.",
-                _ => $"It is stale: it lacks the cluster's last {missingBatches} batches.",
+                0 => "The backup contains everything that the cluster had executed when this command began.",
+                null => "The backup may be stale: the cluster does not answer, so its progress is unknown.",
+                _ => $"The backup is stale: it lacks the cluster's last {missingBatches} batches.",
             };
-            return Describe(summary, file, new { missingBatches }).WithLine($"{staleness} It is not encrypted.");
+            return Describe(summary, file, new { missingBatches }).WithLine($"{staleness} The file is not encrypted.");
         });
     }
 
@@ -54,9 +54,9 @@ internal static class BackupCommand
             var summary = BackupFiles.Verify(file.FullName, context.Io);
             var output = Describe(summary, file);
             if (parse.GetValue(cluster) is not { } trusted)
-                return output.WithLine("It is valid. Compare the cluster's id with yours, or give --cluster.");
+                return output.WithLine("The backup is valid. Compare the cluster's id with yours, or give --cluster.");
             ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // throws if the configurations conflict
-            return output.WithLine($"It is valid, and of the cluster in {trusted}.");
+            return output.WithLine($"The backup is valid, and belongs to the cluster in {trusted}.");
         });
     }
 

@@ -16,11 +16,11 @@ internal static class BenchCommand
             "number",
             "Measure this many callers of one client, whose calls share requests. It makes 1 the default of --clients and --bundle."
         );
-        var bundle = AddNumber("--bundle", "How many operations one request has.", defaults.Bundle);
-        var payload = AddNumber("--payload", "How many bytes a written value has.", defaults.Payload);
+        var bundle = AddNumber("--bundle", "The number of operations in each request.", defaults.Bundle);
+        var payload = AddNumber("--payload", "The size of each written value, in bytes.", defaults.Payload);
         var reads = AddNumber("--reads", "The percentage of operations that are reads.", defaults.Reads);
         var ordered = command.AddFlag("--ordered", "Order reads like writes, and bundle them together.");
-        var keys = AddNumber("--keys", "How many keys there are.", defaults.Keys);
+        var keys = AddNumber("--keys", "The number of distinct keys.", defaults.Keys);
         var connections = AddNumber("--connections", "How many connections the clients share.", defaults.Connections);
         var duration = AddSeconds("--duration", "How long to measure.", defaults.Duration);
         var warmup = AddSeconds("--warmup", "How long to run before the measurement.", defaults.Warmup);

@@ -17,7 +17,7 @@ internal static class CallCommand
         var id = command.AddOption<string?>(
             "--id",
             "name",
-            "The call's id. A repetition with it gets the first result or failure, by default for a day."
+            "The call's id. A retry with the same id returns the first result or failure, by default for a day."
         );
         command.Add(context.Receipt.Option);
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));

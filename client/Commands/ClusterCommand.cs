@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>cluster: runs silos on this machine, and has the commands that upgrade and repair a cluster.</summary>
+/// <summary>cluster: runs silos on this machine, and groups the commands that upgrade and repair a cluster.</summary>
 internal static class ClusterCommand
 {
     public static Command Create(CommandContext context) =>
@@ -21,7 +21,11 @@ internal static class ClusterCommand
         };
 
     internal static Argument<DirectoryInfo> AddFolder(Command command) =>
-        command.AddArgument("folder", "Has the members' folders.", new DirectoryInfo(ClusterFolder.DefaultName));
+        command.AddArgument(
+            "folder",
+            "The folder that contains the members' folders.",
+            new DirectoryInfo(ClusterFolder.DefaultName)
+        );
 
     private static Option<string[]> AddMembers(Command command) =>
         command.AddOption<string[]>("--member", "name", "Only this member, such as replica-2. It can be repeated.");
@@ -60,7 +64,7 @@ internal static class ClusterCommand
                         ? $"{silo.Name} exited with code {code}. See {silo.LogFile}"
                         : $"{silo.Name} stopped"
                 )
-                .DefaultIfEmpty("Nothing was stopped, because the silos do not run.");
+                .DefaultIfEmpty("Nothing was stopped, because the silos are not running.");
             return CommandOutput.Done(
                 [.. lines, $"To start again: {cluster.CommandTo("start")}"],
                 new { folder = cluster.Root.FullName, stopped = running.Select(static silo => silo.Name) }
@@ -125,7 +129,7 @@ internal static class ClusterCommand
         );
     }
 
-    /// <summary>Returns advice if more than f silos run another program than the agreed one; otherwise null.</summary>
+    /// <summary>Returns advice if more than f silos run a program other than the agreed one; otherwise null.</summary>
     private static string? FindWrongBuild(
         ClusterFolder cluster,
         ClusterConfiguration configuration,

@@ -34,7 +34,7 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         var target = Options.TargetOf(parse);
         var client = await session.ConnectAsync(target, Options.TimeoutOf(parse), cancellationToken);
         _notice = WaitNotice.ShowAsync(target, io, _answering?.Token ?? default);
-        Seen.Replicas = client.Cluster.Cluster.Replicas;
+        Seen.Replicas = client.Cluster.Size.Replicas;
         return client;
     }
 

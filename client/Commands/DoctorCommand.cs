@@ -3,11 +3,11 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>doctor: names what is wrong with a cluster, and what to do about it.</summary>
+/// <summary>doctor: diagnoses a cluster's problems, and suggests remedies.</summary>
 internal static class DoctorCommand
 {
     public static Command Create(CommandContext context) =>
-        context.WithAction(new("doctor", "Name what is wrong, and the remedy."), async (parse, cancelled) =>
+        context.WithAction(new("doctor", "Diagnose problems, and suggest remedies."), async (parse, cancelled) =>
         {
             var target = context.Options.TargetOf(parse);
             using var keys = target.Folder is null ? null : target.CreateKeys();

@@ -59,22 +59,17 @@ internal sealed class GlobalOptions(TextWriter notices)
             (endpoint, folder) = (settings.Endpoint, settings.Folder);
         }
 
-        var silos = folder is null
-            ? string.Join(
-                ',',
-                endpoint!.Split(',', StringSplitOptions.TrimEntries).Select(static silo => AddressOf(silo).AbsoluteUri)
-            )
-            : null;
+        var silos = folder is null ? endpoint!.Split(',', StringSplitOptions.TrimEntries) : [];
         return new(
             new()
             {
-                Endpoint = silos,
+                Endpoints = [.. silos.Select(static silo => AddressOf(silo))],
                 Folder = folder,
                 KeyFile = ValueOf(parse, _key),
             }
         )
         {
-            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it now has a new key."),
+            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it was created with a new key."),
         };
     }
 

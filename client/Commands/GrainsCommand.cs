@@ -116,7 +116,7 @@ internal static class GrainsCommand
             "position",
             "Begin after this event, such as 128.3.0. By default with the oldest that is kept."
         );
-        var once = command.AddFlag("--no-follow", "End after the events that there are now.");
+        var once = command.AddFlag("--no-follow", "Exit after showing the existing events.");
         return context.WithAction(command, async (parse, cancelled) =>
         {
             EventPosition? position =

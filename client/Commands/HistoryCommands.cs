@@ -11,7 +11,7 @@ internal static class HistoryCommands
         var command = new Command("history", "Show who changed a grain, when and how, the newest first.");
         var grain = GrainsCommand.AddGrain(command, context);
         var key = command.AddArgument<string>("key", "The grain's key.");
-        var after = command.AddOption<long?>("--after", "number", "Go on after this entry.");
+        var after = command.AddOption<long?>("--after", "number", "Continue after this entry.");
         var limit = command.AddOption("--limit", "number", "How many entries at most, up to 100.", 20);
         var oldestFirst = command.AddFlag("--oldest-first", "Read towards the newer entries.");
         return context.WithAction(command, async (parse, cancelled) =>

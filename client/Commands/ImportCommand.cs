@@ -24,7 +24,7 @@ internal static class ImportCommand
         var output = command.AddRequired<DirectoryInfo>("--out", "folder", "The new folder for document and state.");
         var allowsDefaults = command.AddFlag(
             "--allow-defaults",
-            "Accept values that lack members, which then get their defaults."
+            "Accept values with missing fields, which are set to their defaults."
         );
         var allowsRemovals = command.AddFlag(
             "--allow-removal",
@@ -33,7 +33,7 @@ internal static class ImportCommand
         var defaultDomain = command.AddOption<string?>(
             "--default-domain",
             "domain",
-            "The domain whose authority looks after the imported names that have none."
+            "The domain whose role authority manages the imported names without a domain."
         );
         var clients = KeysCommand.AddClients(command, "--client");
         var founding = new FoundingOptions(command);

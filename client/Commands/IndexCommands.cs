@@ -13,7 +13,7 @@ internal static class IndexCommands
         var grain = GrainsCommand.AddGrain(command, context);
         var index = command.AddArgument<string>("index", "The index, such as Owner.");
         var range = new RangeOptions(command);
-        var after = command.AddOption<string?>("--after", "cursor", "Go on after an earlier page.");
+        var after = command.AddOption<string?>("--after", "cursor", "Continue after an earlier page.");
         var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
         var unindexed = command.AddFlag("--unindexed", "List the grains for which the index has failed instead.");
         index.CompletionSources.Add(line =>

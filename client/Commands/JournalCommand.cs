@@ -81,7 +81,7 @@ internal static class JournalCommand
         throw new FileNotFoundException(
             inside is []
                 ? $"There is no journal in {directory.FullName}."
-                : $"{directory.FullName} is not a journal, but has some in it: {names}."
+                : $"{directory.FullName} is not a journal, but contains these journals: {names}."
         );
 
         static bool IsJournal(DirectoryInfo folder) => folder.Exists && folder.EnumerateFiles("*.segment").Any();

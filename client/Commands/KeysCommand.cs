@@ -155,7 +155,7 @@ internal static class KeysCommand
         var command = new Command("sign", "Sign a founding document for your organisation.");
         var copies = command.AddArgument<FileInfo[]>(
             "document",
-            "The founding document, which gets the signature. Further copies add the signatures that they have."
+            "The founding document to sign. The signatures in any further copies are merged into it."
         );
         copies.Arity = ArgumentArity.OneOrMore;
         var member = new MemberOptions(context, command);
@@ -325,7 +325,7 @@ internal static class KeysCommand
         if (AllowingSiloOf(context, parse) is not null)
             return KeyConsent.Create(key, MemberOf(context, parse));
         var sender = await context.ConnectAsync(parse, cancelled);
-        // Any other sender's name is chosen by whoever has allowed it, and could be that of a rival.
+        // Any other sender's name is chosen by the key that allowed it, and could be that of a rival.
         return await ListOf(sender).FindAsync(sender.Id, cancelled) is { MayChange: true } own
             ? KeyConsent.Create(key, own.Name)
             : throw new PbftOperationException(ExecutionStatus.Rejected, ClientRegister.OnlyPermanentClients);
@@ -357,7 +357,7 @@ internal static class KeysCommand
 
     private static Command CreateRemove(CommandContext context)
     {
-        var command = new Command("remove", "Let a client use the cluster no longer.");
+        var command = new Command("remove", "Revoke a client's access to the cluster.");
         var id = command.AddArgument<string>(
             "client",
             "The client's id, or its name if this key has allowed it. 'keys list' shows both."
@@ -404,7 +404,7 @@ internal static class KeysCommand
         return all.FindAll(entry => entry.Name == idOrName && entry.By == $"{sender}") switch
         {
             [] => throw new UsageException(
-                $"This key has allowed no client {idOrName}. Use the key that has, which 'keys list' shows."
+                $"This key has allowed no client {idOrName}. Use the key that allowed it, which 'keys list' shows."
             ),
             [var only] => only,
             _ => throw new UsageException($"This key has allowed several clients {idOrName}. Give the id of one."),
@@ -487,7 +487,11 @@ internal static class KeysCommand
 
     private static (Option<DirectoryInfo?> Output, Option<FileInfo?> Cluster) AddNewFolder(Command command) =>
         (
-            command.AddOption<DirectoryInfo?>("--out", "folder", "The new folder. By default it is called as --name."),
+            command.AddOption<DirectoryInfo?>(
+                "--out",
+                "folder",
+                "The new folder. By default it is named after --name."
+            ),
             command.AddOption<FileInfo?>("--cluster", "file", $"A {ConfigFolder.Cluster} to copy into the folder.")
         );
 

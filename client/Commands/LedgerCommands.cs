@@ -48,7 +48,7 @@ internal static class LedgerCommands
                 receipt = folder.GetReceipt(index);
                 receipt.Verify(folder.Cluster, trustRetiredKeys: true);
                 whyOmitted =
-                    "the folder does not have that. 'ledger audit --bodies' archives the calls that its key may read.";
+                    "the folder does not contain the call. 'ledger audit --bodies' archives the calls that its key may read.";
             }
             else
             {
@@ -125,7 +125,7 @@ internal static class LedgerCommands
             call.Key,
             call.Method,
             call.Arguments,
-            outcome = $"{call.Outcome}",
+            outcome = $"{call.Status}",
             call.Time,
             call.IsRepetition,
         };
@@ -236,7 +236,10 @@ internal static class LedgerCommands
 
     private static Command CreateKeys(CommandContext context)
     {
-        var command = new Command("keys", "List the members' keys as other verifiers of signed notes take them.");
+        var command = new Command(
+            "keys",
+            "List the members' keys in the format that other verifiers of signed notes accept."
+        );
         var file = command.AddOptionalArgument<FileInfo>(
             "receipt",
             "List the keys of this receipt's epoch. By default those of the cluster file's last one."
@@ -257,7 +260,7 @@ internal static class LedgerCommands
                 new
                 {
                     epoch.Epoch,
-                    epoch.Cluster.Quorum,
+                    epoch.Size.Quorum,
                     keys,
                 }
             );
@@ -340,7 +343,7 @@ internal static class LedgerCommands
     }
 
     private static Argument<long> AddIndex(Command command) =>
-        command.AddArgument<long>("index", "The call's place in the ledger.");
+        command.AddArgument<long>("index", "The call's index in the ledger.");
 
     private static Option<FileInfo?> AddCluster(Command command) =>
         command.AddOption<FileInfo?>(

@@ -94,7 +94,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     private Member SelfIn(ClusterConfiguration current, ParseResult parse)
     {
         var name = NameOf(parse);
-        return current.Find(name) ?? throw new UsageException($"{name} is no member in epoch {current.Epoch}.");
+        return current.Find(name) ?? throw new UsageException($"{name} is not a member in epoch {current.Epoch}.");
     }
 
     /// <summary>
@@ -162,7 +162,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
                 next is null
                     ? "No quorum of the members answers, and a new voting key needs one. Nothing was changed. 'pbft doctor' says who is down, or out of this machine's reach."
                     : "The cluster did not answer in time, and the new key may still take effect when a quorum is back. "
-                        + "So delete neither the old journal nor the new one until the cluster works again. Then 'pbft members' shows which key counts.",
+                        + "So delete neither the old journal nor the new one until the cluster works again. Then 'pbft members' shows which key is valid.",
                 mayHaveExecuted: next is not null
             );
         }
@@ -285,11 +285,11 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             id,
             changes,
             open?.Needs,
-            outcome = open is null ? record.Outcome : null,
+            outcome = open is null ? record.OutcomeText : null,
         };
         if (open is null)
             return CommandOutput.Done(
-                [$"proposal {id}", .. changes.Select(static line => $"  {line}"), $"  it {record.Outcome}"],
+                [$"proposal {id}", .. changes.Select(static line => $"  {line}"), $"  it {record.OutcomeText}"],
                 json
             );
         var output = CommandOutput.Done(LinesOf(open), json);
@@ -401,7 +401,7 @@ internal sealed class ConfigurationEdit(ClusterConfiguration current, Member pro
     public Member Require(string name) =>
         current.Find(name)
         ?? throw new UsageException(
-            $"There is no member {name}, but {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}."
+            $"There is no member {name}. The members are {current.Settings[Setting.Members].Replace(",", ", ", StringComparison.Ordinal)}."
         );
 
     private void SetKey(string setting, SignedName proof)

@@ -233,19 +233,19 @@ internal static class MembersCommand
         var own = status.Replicas.FirstOrDefault(replica => replica.Member == member);
         if (own is { State: FederationStatus.Unreachable } && status.IsHeard(own))
             throw new UsageException(
-                $"The replica of {member} cannot be reached from here, but its peers hear it, so it has its journal. Nothing was changed. "
+                $"The replica of {member} cannot be reached from here, but its peers hear it, so its journal is not lost. Nothing was changed. "
                     + "If its silo has just stopped, try again in 5 s."
             );
         if (own?.State is nameof(ReplicaCondition.Normal) or nameof(ReplicaCondition.ViewChanging))
             throw new UsageException(
-                $"The replica of {member} is running, so it has its journal. Nothing was changed. To give that up anyway, stop its silo first. "
+                $"The replica of {member} is running, so its journal is not lost. Nothing was changed. To give the journal up anyway, stop its silo first. "
                     + "For a new key only, run 'members rotate voting'."
             );
     }
 
     private static Command CreateHistory(CommandContext context)
     {
-        var command = new Command("history", "Show what began each of the last epochs.");
+        var command = new Command("history", "Show the change that started each recent epoch.");
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var target = context.Options.TargetOf(parse);

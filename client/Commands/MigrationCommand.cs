@@ -5,7 +5,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>grains migration: shows how far the grains of a type are migrated, and which have failed.</summary>
-/// <remarks>An operator asks its own silo, because the class may allow nobody to read its keys.</remarks>
+/// <remarks>Operators query their own silo, because the class may allow nobody to read its keys.</remarks>
 internal static class MigrationCommand
 {
     public static Command Create(CommandContext context)

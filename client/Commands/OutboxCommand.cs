@@ -48,7 +48,7 @@ internal static class OutboxCommand
         var command = new Command("end", "Give up waiting requests. Their grains get the status Cancelled.");
         var ids = command.AddArgument<Guid[]>("ids", "The ids of the requests, as 'list' shows them.");
         var type = command.AddOption<string?>("--type", "name", "Instead of ids: all requests of this class.");
-        var reason = command.AddRequired<string>("--reason", "text", "What the grains get as the error.");
+        var reason = command.AddRequired<string>("--reason", "text", "The error message that the grains receive.");
         var member = new MemberOptions(context, command, signs: false);
         return context.WithAction(command, async (parse, cancelled) =>
         {

@@ -31,7 +31,7 @@ internal static class ProposalCommands
     public static Command CreateApprove(CommandContext context) =>
         WithResponse(
             context,
-            new("approve", "Approve a proposal. It takes effect once a quorum has."),
+            new("approve", "Approve a proposal. It takes effect once a quorum has approved it."),
             ProposalResponse.Approve
         );
 
@@ -47,7 +47,7 @@ internal static class ProposalCommands
         var removed = command.AddOption<string[]>(
             "--remove-client",
             "name",
-            "The name of such a client. Those that it has allowed go with it."
+            "The name of such a client. The clients that it has allowed are removed too."
         );
         var inherited = command.AddOption<string[]>(
             "--remove-inherited-key",
@@ -76,7 +76,7 @@ internal static class ProposalCommands
                 {
                     if (!edit.Settings.Remove(Setting.Client + name))
                         throw new UsageException(
-                            $"The configuration has no client {name}. 'keys remove' takes off one that was only allowed."
+                            $"The configuration has no client {name}. To remove a client that was only allowed, use 'keys remove'."
                         );
                 }
 

@@ -3,7 +3,7 @@ using OrleansPbft.Admin;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
-/// <summary>grains quarantine: lets the operator's own silo run a method again that it refuses.</summary>
+/// <summary>grains quarantine: ends the quarantine of a method at the operator's own silo.</summary>
 internal static class QuarantineCommand
 {
     public static Command Create(CommandContext context) =>

@@ -99,7 +99,7 @@ internal static class RecoverCommand
                     .. report,
                     .. KeyDescription.LinesOf(file),
                     ForkWarning,
-                    $"Send {folder} to the founders. Each runs this command too, and then 'keys sign', which compares the results. It has all data, so keep it from others.",
+                    $"Send {folder} to the founders. Each runs this command too, and then 'keys sign', which compares the results. The folder contains all data, so keep it confidential.",
                     $"This is a new cluster. Each client needs the signed {ConfigFolder.Cluster}, and must not repeat a call whose outcome it does not know.",
                 ],
                 KeyDescription.JsonOf(file),

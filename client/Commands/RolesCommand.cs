@@ -20,7 +20,7 @@ internal static class RolesCommand
                 isReadOnly: true
             ),
             context.WithAction(
-                new("list", "List all named clients. Members and role authorities can."),
+                new("list", "List all named clients. Only members and role authorities may do this."),
                 async (parse, cancelled) =>
                 {
                     var grains = await context.ConnectToGrainsAsync(parse, cancelled);
@@ -84,7 +84,7 @@ internal static class RolesCommand
         var client = command.AddArgument<string>("client", ClientDescription);
         var grant = command.AddArgument<string[]>(
             "grant",
-            "The domain of the users' names, and then the roles that it may give them. Nothing, to end that."
+            "The domain of the users' names, and then the roles that it may give them. Omit both to revoke the grant."
         );
         return WithCall(context, command, CallOf, isReadOnly: false);
 

@@ -20,7 +20,7 @@ internal static class StatusCommand
         {
             var every = parse.GetInterval(interval);
             var target = context.Options.TargetOf(parse);
-            // The status needs no key, but only a member's key gets the names of methods.
+            // The status needs no key, but only a member's key can see the names of methods.
             var hasKey = target.Folder is not null && File.Exists(target.KeyPath);
             using var keys = hasKey ? target.CreateKeys() : null;
             if (parse.GetValue(watch))

@@ -34,7 +34,7 @@ internal static class StoreCommands
             var bytes = await ReadValueAsync(parse.GetRequiredValue(value), context.Io, cancelled);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.PutAsync(name, bytes, version, cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Written)
+            if (answer.Result.Status != KeyValueStatus.Written)
                 return Refusal(context, name, answer);
             context.Seen.SeeKey(name);
             return Written($"{name} = {Show(bytes)}", new { key = name }, answer);
@@ -52,7 +52,7 @@ internal static class StoreCommands
             var name = parse.GetRequiredValue(key);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.GetAsync(name, parse.GetValue(ordered), cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Found)
+            if (answer.Result.Status != KeyValueStatus.Found)
                 return Refusal(context, name, answer);
             context.Seen.SeeKey(name);
             var value = answer.Result.Value;
@@ -71,7 +71,7 @@ internal static class StoreCommands
             var name = parse.GetRequiredValue(key);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.DeleteAsync(name, RequireVersion(parse.GetValue(ifVersion)), cancelled);
-            return answer.Result.Outcome == KeyValueOutcome.Deleted
+            return answer.Result.Status == KeyValueStatus.Deleted
                 ? Written($"{name} is deleted", new { key = name }, answer)
                 : Refusal(context, name, answer);
         });
@@ -87,7 +87,7 @@ internal static class StoreCommands
             var name = parse.GetRequiredValue(key);
             var store = await context.ConnectToStoreAsync(parse, cancelled);
             var answer = await store.IncrementAsync(name, parse.GetRequiredValue(by), cancelled);
-            if (answer.Result.Outcome != KeyValueOutcome.Written)
+            if (answer.Result.Status != KeyValueStatus.Written)
                 return Refusal(context, name, answer);
             context.Seen.SeeKey(name);
             var value = long.Parse(answer.Result.Value.Span, CultureInfo.InvariantCulture);
@@ -115,7 +115,7 @@ internal static class StoreCommands
                 cancelled
             );
             var range = answer.Result;
-            if (range.Outcome != KeyValueOutcome.Range)
+            if (range.Status != KeyValueStatus.Range)
                 return Refusal(context, "", answer);
             foreach (var item in range.Items)
                 context.Seen.SeeKey(item.Key);

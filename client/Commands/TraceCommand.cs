@@ -117,7 +117,7 @@ internal static class TraceCommand
                 reports.Add(trace);
                 id = trace.Id;
             }
-            catch (PbftException e) when (e is PbftConnectionException or PbftRefusedException { Status: 404 })
+            catch (PbftException e) when (e is PbftConnectionException or PbftRefusedException { StatusCode: 404 })
             {
                 problem ??= e; // the others may still know the trace
             }

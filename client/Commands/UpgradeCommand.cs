@@ -94,7 +94,7 @@ internal static class UpgradeCommand
                 [
                     difference is null
                         ? "This build has the agreed program."
-                        : $"This build is another program: {difference}.",
+                        : $"This build is a different program: {difference}.",
                     $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and "
                         + (removals is [] ? "loses no value of a grain." : "makes these removals:"),
                     .. removals.Select(static removal => $"  * {removal}"),

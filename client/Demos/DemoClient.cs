@@ -45,7 +45,7 @@ internal sealed class DemoClient : IClientObserver, IAsyncDisposable
         }
     }
 
-    private int Replicas => _client.Cluster.Cluster.Replicas;
+    private int Replicas => _client.Cluster.Size.Replicas;
 
     /// <summary>Submits an operation, and then waits up to 1 s for the replies that were not needed.</summary>
     /// <exception cref="PbftException">The request failed. A time-out is a result here, not an exception.</exception>

@@ -29,7 +29,7 @@ internal sealed class DemoStage(
 
     public TimeProvider Time => time;
 
-    public ClusterSize Cluster => connection.Cluster.Cluster;
+    public ClusterSize Cluster => connection.Cluster.Size;
 
     /// <summary>The key of the scenario's own entry in the key-value store.</summary>
     public string Key { get; private set; } = "demo";

@@ -69,7 +69,7 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
         foreach (var asked in proposed)
             await stage.ShowAsync(asked);
         await narrator.CheckAsync(
-            proposed.Count(static asked => asked.Answer?.Result.Outcome == KeyValueOutcome.Written) == 1,
+            proposed.Count(static asked => asked.Answer?.Result.Status == KeyValueStatus.Written) == 1,
             "exactly one order was first"
         );
 

@@ -9,7 +9,7 @@ namespace OrleansPbft.ClientConsole.Demos;
 internal sealed record ObservedRequest(string What, Exchange Exchange, int Replicas, TimeSpan Elapsed)
 {
     /// <summary>The accepted answer; null if there was none in time.</summary>
-    public BundleOutcome? Outcome { get; init; }
+    public BundleAnswer? Outcome { get; init; }
 
     /// <summary>The accepted answer of the key-value store; null if there was none in time.</summary>
     public KeyValueAnswer? Answer { get; init; }

@@ -27,13 +27,13 @@ internal static class Wording
 
     /// <summary>Describes an answer of the key-value store in a few words.</summary>
     public static string Of(KeyValueResult result) =>
-        result.Outcome switch
+        result.Status switch
         {
-            KeyValueOutcome.Found => Of(result.Value.Span),
-            KeyValueOutcome.Written when result.Value.Length > 0 => Of(result.Value.Span),
-            KeyValueOutcome.Written => "written",
-            KeyValueOutcome.NotFound => "no such entry",
-            KeyValueOutcome.VersionMismatch => "not written, because there is one",
+            KeyValueStatus.Found => Of(result.Value.Span),
+            KeyValueStatus.Written when result.Value.Length > 0 => Of(result.Value.Span),
+            KeyValueStatus.Written => "written",
+            KeyValueStatus.NotFound => "no such entry",
+            KeyValueStatus.VersionMismatch => "not written, because there is one",
             var other => other.ToString(),
         };
 

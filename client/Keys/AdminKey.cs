@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>
-/// The key of a member's administrator. Its PEM file has the private key, the private key as encrypted PKCS #8, or only
+/// The key of a member's administrator. Its PEM file contains the private key, either plain or as encrypted PKCS #8, or
 /// the public key. In the last case an <see cref="OutsideSigner"/> signs.
 /// </summary>
 internal sealed class AdminKey : IDisposable
@@ -69,7 +69,7 @@ internal sealed class AdminKey : IDisposable
         _pair is not null ? _pair
         : _access.Signer is not null ? new OutsideSigner(PublicKey, statement, _access)
         : throw new UsageException(
-            $"{_path} has only a public key. Name the program that signs with --signer, or the private key with --admin-key. {Manual}"
+            $"{_path} contains only a public key. Name the program that signs with --signer, or the private key with --admin-key. {Manual}"
         );
 
     /// <summary>Gets the signer for the proof that this key belongs to a member.</summary>

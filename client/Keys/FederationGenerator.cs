@@ -166,7 +166,7 @@ internal static class FederationGenerator
             || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient()))
         )
             throw new InvalidDataException(
-                $"{copies[0]} does not have {own.Name} with the address and the keys of {folder}. Do not sign it."
+                $"{copies[0]} does not list {own.Name} with the address and the keys of {folder}. Do not sign it."
             );
         if (!file.Signatures.ContainsKey(own.Name))
         {

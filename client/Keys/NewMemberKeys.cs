@@ -82,7 +82,7 @@ internal sealed class NewMemberKeys : IDisposable
             : "::";
 }
 
-/// <summary>Writes folders that have private keys. Nothing is ever overwritten.</summary>
+/// <summary>Writes folders that contain private keys. Nothing is ever overwritten.</summary>
 internal static class KeyFolder
 {
     /// <exception cref="IOException">The path is a file, or a folder that is not empty.</exception>

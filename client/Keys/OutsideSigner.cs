@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Keys;
 
 /// <summary>
-/// Lets another program sign one statement, for example with a key in hardware. The program gets the key's fingerprint
+/// Lets another program sign one statement, for example with a hardware key. The program receives the key's fingerprint
 /// as its argument and the 32 bytes of the digest as its input. Its output is the signature, as r ‖ s or in DER.
 /// </summary>
 internal sealed class OutsideSigner(PublicKey key, string[] statement, AdminKeyAccess access) : ISigner

@@ -86,7 +86,7 @@ internal sealed class AuditFolder : MerkleLog
             folder._first =
                 ReadNumber(folder.FirstPath) is { } first && first % TileWidth == 0 && first < folder.Size
                     ? first
-                    : throw Damaged(root, $"{folder.FirstPath} does not have the index at which the audit began.");
+                    : throw Damaged(root, $"{folder.FirstPath} does not contain the index at which the audit began.");
             return folder.GetRoot(folder.Size) == folder.Pinned.Note.Root
                 ? folder
                 : throw Damaged(root, "Its tiles do not lead to its root.");
@@ -237,7 +237,7 @@ internal sealed class AuditFolder : MerkleLog
     {
         if (index < _first || index >= Size)
             throw new InvalidDataException(
-                $"{_root} does not have the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
+                $"{_root} does not contain the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
             );
         var receipt = Prove(index);
         return receipt.WithBody(ReadBody(index, receipt.Leaf));
@@ -262,7 +262,7 @@ internal sealed class AuditFolder : MerkleLog
         var own = Prove(receipt.Index);
         return own.Leaf == receipt.Leaf
             ? own.WithBody(receipt.Body).Verify(Cluster, trustRetiredKeys: true)
-            : throw new InvalidDataException($"The audited ledger has another entry at {receipt.Index}.");
+            : throw new InvalidDataException($"The audited ledger has a different entry at {receipt.Index}.");
     }
 
     /// <summary>Verifies a checkpoint that the cluster has just signed, so that the audit never goes back to retired keys.</summary>
@@ -340,7 +340,7 @@ internal sealed class AuditFolder : MerkleLog
         var bundled = Read(Entries, number).Slice((int)place * LedgerLeaf.BundledBytes, LedgerLeaf.BundledBytes);
         var leaf = bundled[LedgerLeaf.BundlePrefix.Length..];
         if (!bundled.Span.StartsWith(LedgerLeaf.BundlePrefix) || HashLeaf(leaf.Span) != ReadHash(level: 0, index))
-            throw Damaged(_root, $"Entry {index} in {PathOf(Entries, number, Size)} does not have its hash.");
+            throw Damaged(_root, $"Entry {index} in {PathOf(Entries, number, Size)} does not match its hash.");
         var reader = new WireReader(leaf);
         return LedgerLeaf.Read(ref reader);
     }
@@ -387,7 +387,7 @@ internal sealed class AuditFolder : MerkleLog
         var (path, width) = (PathOf(level, number, size), WidthOf(level, number, size));
         bytes = width > 0 && File.Exists(path) ? File.ReadAllBytes(path) : [];
         if (bytes.Length != width * (level == Entries ? LedgerLeaf.BundledBytes : Digest.Bytes))
-            throw Damaged(_root, $"{path} is missing, or has another length.");
+            throw Damaged(_root, $"{path} is missing, or has the wrong length.");
         if (_cached.Count == MaxCachedTiles)
             _cached.Clear();
         return _cached[(level, number)] = bytes;

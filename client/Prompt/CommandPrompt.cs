@@ -1,7 +1,7 @@
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// Reads lines and runs each as a command with its arguments. On a terminal there are history, editing and completion.
+/// Reads lines and runs each as a command with its arguments. A terminal adds command history, editing and completion.
 /// </summary>
 /// <param name="cluster">The name of the cluster, to show before each line.</param>
 /// <param name="run">Runs one line's words, and returns its exit code.</param>

@@ -3,7 +3,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// Saves the prompt's history across sessions, in a file that only the user can read. After an I/O error, shows one
+/// Saves the command history across sessions, in a file that only the user can read. After an I/O error, shows one
 /// notice and stops saving.
 /// </summary>
 /// <param name="path">The path of the file; null for none.</param>
@@ -111,7 +111,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            notices.WriteLine($"The history of this prompt is not saved: {failure.Message}");
+            notices.WriteLine($"The command history is not saved: {failure.Message}");
             _path = null;
         }
     }

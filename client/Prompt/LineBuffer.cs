@@ -3,8 +3,8 @@ using System.Text;
 namespace OrleansPbft.ClientConsole.Prompt;
 
 /// <summary>
-/// One line while it is typed. Keys edit it, or replace it with a line from the history. It does not use the terminal
-/// itself.
+/// One line while it is typed. Keys edit it, or replace it from the command history. This class does not use the
+/// terminal itself.
 /// </summary>
 /// <param name="complete">Finds completions for the last word of a text.</param>
 internal sealed class LineBuffer(LineHistory history, Func<string, Completions> complete)
@@ -22,7 +22,7 @@ internal sealed class LineBuffer(LineHistory history, Func<string, Completions> 
     /// <summary>The completions to show after Tab, if there are several. Empty after any other key.</summary>
     public IReadOnlyList<string> Candidates { get; private set; } = [];
 
-    /// <summary>The current search in the history; null if there is none.</summary>
+    /// <summary>The current search in the command history; null if there is none.</summary>
     public LineSearch? Search { get; private set; }
 
     /// <summary>Handles one key.</summary>

@@ -8,7 +8,7 @@ internal static partial class SearchIndex
 {
     /// <summary>
     /// DocFX 2.81 splits text only at spaces, hyphens, dots and parentheses, so it would not find the name in
-    /// <c>IDurableList&lt;T&gt;</c> or <c>Pbft:Replicas</c>. This puts a space without width after the other punctuation of code.
+    /// <c>IReplicatedList&lt;T&gt;</c> or <c>Pbft:Replicas</c>. This puts a space without width after the other punctuation of code.
     /// </summary>
     public static void SeparateNames(SiteFolder site)
     {

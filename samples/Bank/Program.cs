@@ -3,6 +3,8 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft;
 
 // Four replicas in this process, with a dashboard at http://127.0.0.1:5080. Fault injection is enabled.
-return PbftHost.Run([.. args, "--Pbft:FaultInjection:Enabled=true"], static silo =>
-    silo.Services.AddHostedService<Customer>()
+return PbftHost.Run(
+    args,
+    static silo => silo.Services.AddHostedService<Customer>(),
+    static options => options.FaultInjection.Enabled = true
 );

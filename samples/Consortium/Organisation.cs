@@ -23,7 +23,7 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
         var authority = await PbftClient.ConnectAsync(new PbftClientOptions { Key = authorityKey }.UseOrleans(orleans));
         var server = await PbftClient.ConnectAsync(new PbftClientOptions { Key = serverKey }.UseOrleans(orleans));
         // A relay needs only a name. With a grant for users, it could make calls that nobody has signed.
-        await authority.EnrollAsync(KeyConsent.Create(serverKey, $"web@{domain}"), $"web@{domain}", []);
+        await authority.EnrollClientAsync(KeyConsent.Create(serverKey, $"web@{domain}"), $"web@{domain}", []);
         return new(domain, authority, server, serverKey);
     }
 
@@ -33,7 +33,7 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
         var caller = await http.GetFromJsonAsync<JsonNode>($"{address}/v1/grains/caller");
         var consent = KeyConsent.Parse((string)caller!["consents"]![domain]!);
-        await authority.EnrollAsync(consent, $"silo@{domain}", []);
+        await authority.EnrollClientAsync(consent, $"silo@{domain}", []);
         await authority.AllowUsersAsync(consent.Client, new(domain, rolesOfUsers));
     }
 
@@ -66,7 +66,7 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
         {
             if (_keys.TryGetValue(person, out var earlier) && earlier != consent.Client)
                 await authority.RemoveRolesAsync(earlier);
-            await authority.EnrollUserAsync(consent, person.Name, person.Roles);
+            await authority.EnrollSigningUserAsync(consent, person.Name, person.Roles);
             _keys[person] = consent.Client;
         }
         finally

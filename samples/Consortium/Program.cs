@@ -30,14 +30,26 @@ catch (IOException taken) when (taken.InnerException is AddressInUseException)
 }
 
 void AddReplicas(ISiloBuilder silo) =>
-    silo.UseOneProcess()
+    silo.UseSingleSiloClustering()
         .AddPbftLocalCluster(options =>
         {
             // Each key names only the people of its domain, and gives only these roles.
-            options.RoleAuthority =
-                $"domain=gallery keys={galleryKey.ClientId} roles=minter,registrar;"
-                + $"domain=bank keys={bankKey.ClientId} roles=minter";
-            options.Protocol = options.Protocol with { LedgerMiB = 256 }; // receipts need a ledger
+            options.RoleAuthorities =
+            [
+                new()
+                {
+                    Domain = "gallery",
+                    Keys = [galleryKey.ClientId],
+                    Roles = ["minter", "registrar"],
+                },
+                new()
+                {
+                    Domain = "bank",
+                    Keys = [bankKey.ClientId],
+                    Roles = ["minter"],
+                },
+            ];
+            options.LedgerMiB = 256; // receipts need a ledger
         })
         .AddPbftEndpoints(dashboard);
 

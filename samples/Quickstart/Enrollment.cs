@@ -16,7 +16,7 @@ internal sealed class Enrollment(KeyPair alice, IServer server, IHostApplication
 
         var address = server.Features.Get<IServerAddressesFeature>()!.Addresses.First();
         await using var authority = await PbftClient.ConnectAsync(
-            new() { Endpoint = address, KeyFile = "alice.pem" },
+            new() { Endpoints = [new(address)], KeyFile = "alice.pem" },
             stoppingToken
         );
         await authority.SetRolesAsync(alice.ClientId, "alice", ["teller"], stoppingToken);

@@ -23,13 +23,13 @@ try
     builder.UseOrleans(silo =>
         silo
         // In production: your own clustering.
-        .UseMembershipFile(
+        .UseFileClustering(
                 Path.Combine(folder, "silos.json"),
                 "warehouse",
                 siloPort: 11111 + replica,
                 gatewayPort: 30000 + replica
             )
-            .AddPbftReplica(Path.Combine(folder, $"replica-{replica}"))
+            .AddPbftOrleansClusterMember(Path.Combine(folder, $"replica-{replica}"))
             .UseReplicaTls()
     );
     using var host = builder.Build();

@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>Reports what the grains have left undone: scheduled work, outbox requests, fills of indexes, and migrations.</summary>
+/// <summary>Reports the grains' backlogs: scheduled work, outbox requests, index fills and migrations.</summary>
 internal static class BacklogFindings
 {
     /// <summary>The age from which waiting work needs an operator's attention.</summary>
@@ -20,7 +20,7 @@ internal static class BacklogFindings
                 "work-held",
                 null,
                 $"Scheduled work has been held for {Describe(held)}.",
-                "It runs in order when that cause is gone. A fill or a migration ends by itself unless it fails. Work that the build cannot read needs an upgrade (see 'pbft docs grain-calls held-work')."
+                "The work runs in order when that cause is gone. A fill or a migration ends by itself unless it fails. Work that the build cannot read needs an upgrade (see 'pbft docs grain-calls held-work')."
             );
         }
 

@@ -3,12 +3,12 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>
-/// The <see cref="Doctor"/>'s findings about grain calls that the replicas did not all compute alike.
+/// The <see cref="Doctor"/>'s findings about grain calls on whose outcome the replicas did not all agree.
 /// </summary>
 internal static class CallFindings
 {
     private const string AbandonedRemedy =
-        "The call may be sound. If it was in quarantine, an earlier call is the cause. Otherwise check the disks and the memory of the machines that could not finish it, and then whether the method does too much or waits for something.";
+        "The call itself may be correct. If it was in quarantine, an earlier call is the cause. Otherwise check the disks and the memory of the machines that could not finish it, and then whether the method does too much or waits for something.";
 
     /// <summary>Makes one finding for each call and kind of problem, however many replicas report it.</summary>
     public static IEnumerable<Finding> Of(StatusDocument status) =>
@@ -34,14 +34,14 @@ internal static class CallFindings
         {
             CallProblemDocument.NotAgreed => (
                 $"The replicas did not agree on {problem.Call}, so it failed without effect",
-                "Other calls go on. Make that code deterministic (see 'pbft docs determinism'), and install the new build (see 'pbft docs upgrades')."
+                "Other calls are not affected. Make that code deterministic (see 'pbft docs determinism'), and install the new build (see 'pbft docs upgrades')."
             ),
             CallProblemDocument.NotFinished => (
                 $"Too few replicas could finish {problem.Call}, so it failed without effect",
                 AbandonedRemedy
             ),
             CallProblemDocument.Outvoted => (
-                $"{replicas} computed another outcome for {problem.Call}, and applied the agreed one",
+                $"{replicas} computed a different outcome for {problem.Call}, and applied the agreed one",
                 "If it is always the same replica, check that machine. Otherwise make that code deterministic (see 'pbft docs determinism')."
             ),
             _ => ($"{replicas} could not finish {problem.Call}", AbandonedRemedy),

@@ -267,14 +267,14 @@ internal static class Doctor
             select new Finding(
                 "program",
                 replica.Id,
-                $"Replica {replica.Id} has another program than its peers. {replica.HaltedBecause}".TrimEnd(),
+                $"Replica {replica.Id} has a different program than its peers. {replica.HaltedBecause}".TrimEnd(),
                 "Start the same build at all members. To change the program, follow 'pbft docs upgrades'."
             );
     }
 
     /// <summary>
-    /// Detects forked histories. The agreed time never goes back, so a replica with a higher sequence number but an
-    /// earlier agreed time than a peer has executed a different history.
+    /// Detects a forked log. The agreed time never goes back, so a replica with a higher sequence number but an
+    /// earlier agreed time than a peer has executed a different sequence of batches.
     /// </summary>
     private static IEnumerable<Finding> ExamineHistories(StatusDocument status) =>
         from replica in status.Replicas
@@ -286,7 +286,7 @@ internal static class Doctor
         select new Finding(
             "history",
             replica.Id,
-            $"Replica {replica.Id} has executed up to {replica.LastExecuted}, in another history than replica {string.Join(", ", others)}.",
+            $"Replica {replica.Id} has executed up to {replica.LastExecuted}, but a different sequence of batches than replica {string.Join(", ", others)}.",
             HistoryRemedy
         );
 
@@ -308,7 +308,7 @@ internal static class Doctor
                 "accusation",
                 id,
                 $"Replica {id} has evidence that a peer is faulty: {evidence}",
-                "The accused counts as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (see 'pbft docs members')."
+                "The accused replica is treated as failed until the next epoch. Have its member examine its machine. Then replace its keys, or the member (see 'pbft docs members')."
             );
         }
 
@@ -329,7 +329,7 @@ internal static class Doctor
             yield return new(
                 "diverged",
                 id,
-                $"Replica {id} had another state than its peers at sequence number {divergence.Sequence}{where}",
+                $"Replica {id} had a different state than its peers at sequence number {divergence.Sequence}{where}",
                 "It repairs itself, but the cluster halts if that happens to more than f at once. Grains cannot cause this. Check that machine's memory and disk, and otherwise report a bug of OrleansPbft."
             );
         }
@@ -363,7 +363,7 @@ internal static class Doctor
                 "inactive",
                 id,
                 $"Replica {id} does not vote. {why}",
-                "Its log has more, and 'pbft docs members' explains each case."
+                "Its log has the details, and 'pbft docs members' explains each case."
             ),
             FederationStatus.Unreachable when status.IsHeard(replica) => new(
                 "unreachable",
@@ -427,7 +427,7 @@ internal static class Doctor
                 yield return new(
                     "not-ready",
                     peer.Id,
-                    $"Replica {peer.Id} does not count for a quorum: {peer.State}.",
+                    $"Replica {peer.Id} does not count towards a quorum: {peer.State}.",
                     "Ask all replicas, with --config and your member's folder."
                 );
         }

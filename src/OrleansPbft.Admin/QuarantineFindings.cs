@@ -27,7 +27,7 @@ internal static class QuarantineFindings
             : "";
         var check = quarantine.HasHung
             ? "Find out what the method's trusted code waits for."
-            : "Find out why the process has ended: a kill or a memory limit also hits sound calls.";
+            : "Find out why the process has ended: a kill or a memory limit can also interrupt harmless calls.";
         return new(
             "quarantine",
             replicas.Length == 1 ? replicas[0] : null,

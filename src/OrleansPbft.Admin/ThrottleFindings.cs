@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>The <see cref="Doctor"/>'s findings about clients that the replicas make wait.</summary>
+/// <summary>The <see cref="Doctor"/>'s findings about clients that the replicas throttle.</summary>
 internal static class ThrottleFindings
 {
     /// <summary>Makes one finding for each client, however many replicas report it.</summary>
@@ -22,7 +22,7 @@ internal static class ThrottleFindings
             "throttled",
             null,
             Invariant(
-                $"{client} was throttled for {throttle.Seconds:F0} s at {place}, because it takes more time than another busy client."
+                $"{client} was throttled for {throttle.Seconds:F0} s at {place}, because it uses more execution time than another busy client."
             ),
             "Look for slow methods in the dashboard, and answer reports from a projection. Otherwise lower the load, or use faster "
                 + "machines (see 'pbft docs sizing'). Remove the client if it is hostile."

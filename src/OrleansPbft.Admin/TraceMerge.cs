@@ -5,8 +5,8 @@ namespace OrleansPbft.Admin;
 /// reported it.
 /// </summary>
 /// <remarks>
-/// The silo of the sender says when a message was sent, and the silo of the receiver says when it arrived. Each uses
-/// its own clock, so the times may not fit together.
+/// The sender's silo reports when a message was sent, and the receiver's silo reports when it arrived. Each uses
+/// its own clock, so the times may be inconsistent.
 /// </remarks>
 internal static class TraceMerge
 {

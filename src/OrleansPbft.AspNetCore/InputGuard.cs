@@ -7,7 +7,7 @@ namespace OrleansPbft.AspNetCore;
 
 /// <summary>
 /// A query parameter or a header that a route honours. An input that the handler does not bind as a parameter must be in
-/// the route's metadata, from which it also gets into the OpenAPI document.
+/// the route's metadata, from which the OpenAPI document is also generated.
 /// </summary>
 internal sealed record HttpInput(string Name, Type Type, string? Description = null, bool IsHeader = false);
 
@@ -84,7 +84,7 @@ internal sealed class InputGuard
             if (Find(name, isHeader: false) is not { } input)
                 return $"This path has no parameter '{name}'. It has: {ListParameters()}.";
             if (values.Count > 1 && !input.Type.IsArray)
-                return $"The parameter '{input.Name}' is there {values.Count} times. Send it once.";
+                return $"The parameter '{input.Name}' occurs {values.Count} times. Send it once.";
         }
 
         foreach (var (name, risk) in Headers)
@@ -93,13 +93,13 @@ internal sealed class InputGuard
             if (count > 0 && Find(name, isHeader: true) is null)
                 return $"This path does not support the header {name}, so {risk}. Send the request without it.";
             if (count > 1)
-                return $"The header {name} is there {count} times. Send it once.";
+                return $"The header {name} occurs {count} times. Send it once.";
         }
 
         if (!HttpMethods.IsGet(request.Method) && Array.Find(Preconditions, request.Headers.ContainsKey) is { } header)
             return $"This path does not support the header {header}, so the request would run without that limit. Send the request without it.";
         return !_takesBody && request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody == true
-            ? $"This path takes no body with {request.Method}. Its parameters are: {ListParameters()}."
+            ? $"This path accepts no body with {request.Method}. Its parameters are: {ListParameters()}."
             : null;
     }
 

@@ -30,12 +30,12 @@ public static class PbftRelayExtensions
         if (
             services.GetService<IServiceProviderIsService>() is { } registered
             && !registered.IsService(typeof(ICallRelay))
-            && !registered.IsService(typeof(PbftClient))
+            && !registered.IsService(typeof(IPbftClient))
         )
             throw new InvalidOperationException("The relay needs a client. Call AddPbftClient on the host's services.");
         return InputGuard.AddTo(
             RelayApi.Map(endpoints, pattern, () =>
-                services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<PbftClient>())
+                services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<IPbftClient>())
             )
         );
     }

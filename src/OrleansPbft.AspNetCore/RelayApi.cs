@@ -54,7 +54,7 @@ internal static class RelayApi
             .ProducesProblem(StatusCodes.Status429TooManyRequests)
             .ProducesProblem(StatusCodes.Status503ServiceUnavailable)
             .WithSummary(
-                "Relays a call that a user has signed as a JWS, and returns its receipt. Only that tells the outcome."
+                "Relays a call that a user has signed as a JWS, and returns its receipt. Only the receipt proves the outcome."
             );
         return routes;
     }
@@ -76,7 +76,7 @@ internal static class RelayApi
             return Problem(
                 StatusCodes.Status413PayloadTooLarge,
                 "too-large",
-                $"A signed call may have {SignedCall.MaxBytes} bytes."
+                $"A signed call may be at most {SignedCall.MaxBytes} bytes long."
             );
         try
         {
@@ -85,7 +85,7 @@ internal static class RelayApi
         catch (PbftException failure)
         {
             return Problem(
-                (failure as PbftRefusedException)?.Status ?? StatusCodes.Status503ServiceUnavailable,
+                (failure as PbftRefusedException)?.StatusCode ?? StatusCodes.Status503ServiceUnavailable,
                 failure.Code,
                 failure.Message
             );

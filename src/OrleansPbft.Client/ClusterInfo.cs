@@ -15,7 +15,7 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// With <see cref="FetchAsync"/>, you trust one silo to name the replicas' keys. To trust no silo, get the cluster file
-/// (<c>cluster.json</c>, the signed history of the cluster's configuration) through another channel, and read it with
+/// (<c>cluster.json</c>, the signed list of the cluster's epochs) through another channel, and read it with
 /// <see cref="LoadAsync"/>. The right <see cref="Id"/> is not enough: a file can leave out later epochs, and retired
 /// keys can sign false ones.
 /// </remarks>
@@ -90,7 +90,7 @@ public sealed class ClusterInfo
     public long Epoch => Membership.Epoch;
 
     /// <summary>The number of replicas n, the number of tolerated faults f, and the quorum sizes.</summary>
-    public ClusterSize Cluster => Membership.Cluster;
+    public ClusterSize Size => Membership.Cluster;
 
     /// <summary>The names in <see cref="Services"/>, separated by commas.</summary>
     internal string Service { get; }
@@ -113,7 +113,7 @@ public sealed class ClusterInfo
         _services.Contains(service)
             ? Array.IndexOf(_services, service)
             : throw new ArgumentException(
-                $"This cluster has no service '{service}', but {string.Join(" and ", _services)}. The setting Pbft:Service names those of a new cluster.",
+                $"This cluster has no service '{service}', but {string.Join(" and ", _services)}. The setting Pbft:Service selects the services of a new cluster.",
                 nameof(service)
             );
 
@@ -135,7 +135,7 @@ public sealed class ClusterInfo
     {
         if (certificates.Length == Epoch)
             return this;
-        var known = History ?? throw new InvalidDataException("It names epochs, and a local cluster has none.");
+        var known = History ?? throw new InvalidDataException("The proof names epochs, but a local cluster has none.");
         return new(
             certificates.Length < Epoch
                 ? known.UpTo(certificates.Length)
@@ -153,10 +153,10 @@ public sealed class ClusterInfo
         if (signing.Epoch >= Epoch)
             return;
         var current = signers.ToIndexes().Count(i => Membership.Replicas.Contains(signing.Membership.Replicas[i]));
-        if (current <= Cluster.MaxFaulty)
+        if (current <= Size.MaxFaulty)
             throw new PbftRetiredKeysException(
-                $"It was signed in epoch {signing.Epoch}. Only {current} of its signers' keys still vote in epoch {Epoch}, and {Cluster.MaxFaulty + 1} must. "
-                    + "Ask for a new proof, or trust the retired keys if it is from your own archive: see 'pbft docs receipts'."
+                $"The proof was signed in epoch {signing.Epoch}. Only {current} of its signers' keys still vote in epoch {Epoch}, and {Size.MaxFaulty + 1} must. "
+                    + "Ask for a new proof, or trust the retired keys if the proof is from your own archive: see 'pbft docs receipts'."
             );
     }
 
@@ -164,14 +164,14 @@ public sealed class ClusterInfo
     internal string[] NamesOf(ReplicaSet replicas) =>
         Array.ConvertAll(replicas.ToIndexes(), i => Configuration?.Members[i].Name ?? $"replica {i}");
 
-    /// <summary>Makes the JSON document of <c>GET /v1/cluster</c>.</summary>
+    /// <summary>Creates the JSON document of <c>GET /v1/cluster</c>.</summary>
     internal ClusterDocument ToDocument() =>
         new()
         {
             ClusterId = Id.ToString(),
-            N = Cluster.Replicas,
-            F = Cluster.MaxFaulty,
-            Quorum = Cluster.Quorum,
+            N = Size.Replicas,
+            F = Size.MaxFaulty,
+            Quorum = Size.Quorum,
             Service = Service,
             SessionWindow = Options.SessionWindow,
             MaxRequestBytes = Options.MaxRequestBytes,
@@ -198,7 +198,7 @@ public sealed class ClusterInfo
     /// <param name="json">The JSON document in UTF-8.</param>
     /// <param name="cluster">The described cluster, or null on failure.</param>
     /// <param name="problem">The error message, or null on success.</param>
-    /// <returns>True if the document is well formed and its id and keys follow from its founding.</returns>
+    /// <returns>True if the document is well formed and its id and keys follow from its founding document.</returns>
     public static bool TryParse(
         ReadOnlySpan<byte> json,
         [NotNullWhen(true)] out ClusterInfo? cluster,
@@ -208,7 +208,7 @@ public sealed class ClusterInfo
         try
         {
             var document = JsonSerializer.Deserialize(json, ClusterDocumentJson.Default.ClusterDocument)
-                ?? throw new JsonException("It is null.");
+                ?? throw new JsonException("The JSON value is null.");
             (cluster, problem) = (document.Configuration is null ? ReadLocal(document) : ReadEpoch(document), null);
             return true;
         }
@@ -260,7 +260,7 @@ public sealed class ClusterInfo
     {
         if (document.N != document.Replicas.Length)
             throw new InvalidDataException(
-                $"It says that n is {document.N}, but names {document.Replicas.Length} replicas."
+                $"The description states that n is {document.N}, but lists {document.Replicas.Length} replicas."
             );
         var keys = document.Replicas.Select(ReadKey).ToArray();
         if (Membership.FindProblem(keys) is { } problem)
@@ -307,7 +307,7 @@ public sealed class ClusterInfo
         return file.Certificates.Count == certificates.Length && file.Current.Digest == current.Digest
             ? new(file)
             : throw new InvalidDataException(
-                "Its keys do not follow from its founding. Get the cluster's cluster.json from a source that you trust, and use that."
+                "The keys do not follow from the founding document. Get the cluster's cluster.json from a source that you trust, and use that."
             );
     }
 
@@ -315,7 +315,7 @@ public sealed class ClusterInfo
     {
         if (actual.ToString() != document.ClusterId)
             throw new InvalidDataException(
-                $"It claims to describe the cluster {document.ClusterId}, but its {subject} to {actual}."
+                $"The document claims to describe the cluster {document.ClusterId}, but its {subject} to {actual}."
             );
     }
 }

@@ -6,12 +6,22 @@ namespace OrleansPbft;
 /// Submits operations and reads to the cluster, and returns the results on which f + 1 replicas agree.
 /// <see cref="PbftClient"/> implements this interface, and code inside a silo can inject it.
 /// </summary>
+/// <remarks>
+/// Only this library implements the interface, so that later releases can add methods. To log or measure calls, derive
+/// from <see cref="DelegatingPbftClient"/>. In unit tests, use <c>ReplicatedGrainTester</c>.
+/// </remarks>
 public interface IPbftClient
 {
+    /// <summary>The id by which the replicas know the client. It is derived from the client's public key.</summary>
+    ClientId Id { get; }
+
     /// <summary>
     /// The innermost client, which signs the requests. A client that wraps no other client returns itself.
     /// </summary>
-    internal IPbftClient Signer => this;
+    internal IPbftClient Signer { get; }
+
+    /// <summary>The cluster that the client calls; null if the client does not know it. Ask the <see cref="Signer"/>.</summary>
+    internal ClusterInfo? Cluster => null;
 
     /// <summary>The clock by which <see cref="CallRetry"/> waits. Ask the <see cref="Signer"/>.</summary>
     internal TimeProvider Time => TimeProvider.System;
@@ -19,7 +29,7 @@ public interface IPbftClient
     /// <summary>The types that this client must not send. Ask the <see cref="Signer"/>.</summary>
     internal SkippedMembers Skipped => SkippedMembers.Of(this);
 
-    /// <summary>True if <see cref="QueryAsync"/> has its reads ordered, so that they get receipts.</summary>
+    /// <summary>True if <see cref="QueryAsync"/> orders its reads, so that they have receipts.</summary>
     internal bool OrdersReads => false;
 
     /// <summary>
@@ -33,24 +43,23 @@ public interface IPbftClient
     /// Selects the service that operations are sent to. By default, a client addresses the cluster's first service.
     /// </summary>
     /// <param name="service">
-    /// One of <see cref="ClusterInfo.Services"/>, such as <c>Grains</c> or <c>KeyValueStore</c>.
+    /// One of <see cref="ClusterInfo.Services"/>, such as <see cref="PbftServices.Grains"/>.
     /// </param>
     /// <returns>A client for that service, which signs and sends its requests through this client.</returns>
     IPbftClient For(string service);
 
     /// <inheritdoc cref="PbftClient.SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    Task<BundleOutcome> SubmitAsync(
+    Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     );
 
     /// <inheritdoc cref="PbftClient.QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    Task<BundleOutcome> QueryAsync(
+    Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     );
 
     /// <inheritdoc cref="PbftClient.GetReceiptAsync"/>
-    Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default) =>
-        throw new NotSupportedException("Only a cluster gives receipts.");
+    Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken = default);
 }

@@ -17,7 +17,7 @@ namespace OrleansPbft;
 /// var store = new KeyValueClient(client);
 /// var read = await store.GetAsync("owner");
 /// var write = await store.PutAsync("owner", "alice"u8.ToArray(), ifVersion: read.Result.Version);
-/// if (write.Result.Outcome == KeyValueOutcome.VersionMismatch)
+/// if (write.Result.Outcome == KeyValueStatus.VersionMismatch)
 ///     Console.WriteLine("Another client wrote first.");
 /// </code>
 /// </example>
@@ -33,11 +33,11 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// </param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <returns>
-    /// <see cref="KeyValueOutcome.Found"/> with the value and its version, or <see cref="KeyValueOutcome.NotFound"/>
+    /// <see cref="KeyValueStatus.Found"/> with the value and its version, or <see cref="KeyValueStatus.NotFound"/>
     /// with version 0.
     /// </returns>
     /// <exception cref="PbftOperationException">The key is invalid.</exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     public Task<KeyValueAnswer> GetAsync(
         string key,
         bool ordered = false,
@@ -54,7 +54,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// Cancels the wait. An operation that was already sent may still be executed, at most once.
     /// </param>
     /// <returns>
-    /// <see cref="KeyValueOutcome.Written"/> with the new version, or <see cref="KeyValueOutcome.VersionMismatch"/>
+    /// <see cref="KeyValueStatus.Written"/> with the new version, or <see cref="KeyValueStatus.VersionMismatch"/>
     /// with the current version if the condition failed.
     /// </returns>
     /// <exception cref="PbftOperationException">
@@ -62,7 +62,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// limit.
     /// </exception>
     /// <exception cref="ArgumentException">The key or the value is too large even for a request.</exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     public Task<KeyValueAnswer> PutAsync(
         string key,
         ReadOnlyMemory<byte> value,
@@ -77,12 +77,12 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// Cancels the wait. An operation that was already sent may still be executed, at most once.
     /// </param>
     /// <returns>
-    /// <see cref="KeyValueOutcome.Deleted"/> with the version that the entry had,
-    /// <see cref="KeyValueOutcome.VersionMismatch"/> with the current version if the condition failed, or else
-    /// <see cref="KeyValueOutcome.NotFound"/>.
+    /// <see cref="KeyValueStatus.Deleted"/> with the version that the entry had,
+    /// <see cref="KeyValueStatus.VersionMismatch"/> with the current version if the condition failed, or else
+    /// <see cref="KeyValueStatus.NotFound"/>.
     /// </returns>
     /// <exception cref="PbftOperationException">The key is invalid, or the version is negative.</exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     public Task<KeyValueAnswer> DeleteAsync(
         string key,
         long? ifVersion = null,
@@ -99,14 +99,14 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// Cancels the wait. An operation that was already sent may still be executed, at most once.
     /// </param>
     /// <returns>
-    /// <see cref="KeyValueOutcome.Written"/> with the sum as text and the new version. Otherwise nothing changed, and
-    /// the outcome is <see cref="KeyValueOutcome.NotANumber"/> if the stored value is not such an integer, or
-    /// <see cref="KeyValueOutcome.Overflow"/> if the sum does not fit in 64 bits.
+    /// <see cref="KeyValueStatus.Written"/> with the sum as text and the new version. Otherwise nothing changed, and
+    /// the outcome is <see cref="KeyValueStatus.NotANumber"/> if the stored value is not such an integer, or
+    /// <see cref="KeyValueStatus.Overflow"/> if the sum does not fit in 64 bits.
     /// </returns>
     /// <exception cref="PbftOperationException">
     /// The key is invalid, or the replicated state has reached its size limit.
     /// </exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     public Task<KeyValueAnswer> IncrementAsync(
         string key,
         long by = 1,
@@ -123,11 +123,11 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
     /// <param name="ordered">True to order the read like a write, as in <see cref="GetAsync"/>.</param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <returns>
-    /// <see cref="KeyValueOutcome.Range"/>, with the entries in <see cref="KeyValueResult.Items"/>. Unless
+    /// <see cref="KeyValueStatus.Range"/>, with the entries in <see cref="KeyValueResult.Items"/>. Unless
     /// <see cref="KeyValueResult.Next"/> is null, pass that key as <paramref name="after"/> to get the next page.
     /// </returns>
     /// <exception cref="PbftOperationException">The limit is out of range.</exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     /// <example>
     /// <code>
     /// string? after = null;
@@ -158,31 +158,42 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
 }
 
 /// <summary>The answer of a replicated key-value store.</summary>
-/// <param name="Result">The result of the operation.</param>
-/// <param name="View">The view that the client believes the cluster is in.</param>
-/// <param name="Sequence">
-/// The sequence number at which the operation was executed. For a quorum read (<see cref="AnswerPath.Quorum"/>), the
-/// last sequence number whose effects the result includes.
-/// </param>
-/// <param name="Replicas">The replicas that gave this answer, f + 1 or more.</param>
-public readonly record struct KeyValueAnswer(
-    KeyValueResult Result,
-    View View,
-    SequenceNumber Sequence,
-    ReplicaSet Replicas
-)
+public readonly record struct KeyValueAnswer
 {
+    internal KeyValueAnswer(KeyValueResult result, View view, SequenceNumber sequence, ReplicaSet replicas)
+    {
+        Result = result;
+        View = view;
+        Sequence = sequence;
+        Replicas = replicas;
+    }
+
+    /// <summary>The result of the operation.</summary>
+    public KeyValueResult Result { get; internal init; }
+
+    /// <summary>The client's estimate of the cluster's current view.</summary>
+    public View View { get; internal init; }
+
+    /// <summary>
+    /// The sequence number at which the operation was executed. For a quorum read (<see cref="AnswerPath.Quorum"/>), the
+    /// last sequence number whose effects the result includes.
+    /// </summary>
+    public SequenceNumber Sequence { get; internal init; }
+
+    /// <summary>The replicas that returned this answer, f + 1 or more.</summary>
+    public ReplicaSet Replicas { get; internal init; }
+
     /// <summary>Whether the operation was ordered, or answered by a quorum read.</summary>
-    public AnswerPath Path { get; init; }
+    public AnswerPath Path { get; internal init; }
 
     /// <inheritdoc cref="OperationResult.LedgerIndex"/>
-    public long? LedgerIndex { get; init; }
+    public long? LedgerIndex { get; internal init; }
 
     /// <inheritdoc cref="KeyValueResult.ToString"/>
     public override string ToString() => Result.ToString();
 
     /// <summary>Decodes the result of one operation of a bundle.</summary>
-    /// <param name="outcome">The outcome of a bundle of <see cref="KeyValueOperation"/>s.</param>
+    /// <param name="answer">The answer of a bundle of <see cref="KeyValueOperation"/>s.</param>
     /// <param name="index">The index of the operation in the bundle, from 0.</param>
     /// <returns>The decoded result, with the bundle's view, sequence number and replicas.</returns>
     /// <exception cref="IndexOutOfRangeException">The bundle has no operation at that index.</exception>
@@ -191,15 +202,15 @@ public readonly record struct KeyValueAnswer(
     /// This is not the answer of a key-value store. The cluster replicates another service, or too many replicas are
     /// faulty.
     /// </exception>
-    public static KeyValueAnswer Of(BundleOutcome outcome, int index = 0)
+    public static KeyValueAnswer Of(BundleAnswer answer, int index = 0)
     {
-        ArgumentNullException.ThrowIfNull(outcome);
-        var data = PbftOperationException.ThrowUnlessDone(outcome.Results[index]);
+        ArgumentNullException.ThrowIfNull(answer);
+        var data = PbftOperationException.ThrowUnlessDone(answer.Results[index]);
         return KeyValueResult.TryRead(data, out var result)
-            ? new(result, outcome.View, outcome.Sequence, outcome.Replicas)
+            ? new(result, answer.View, answer.Sequence, answer.Replicas)
             {
-                Path = outcome.Path,
-                LedgerIndex = outcome.Results[index].LedgerIndex,
+                Path = answer.Path,
+                LedgerIndex = answer.Results[index].LedgerIndex,
             }
             : throw new PbftFaultyClusterException(
                 "The cluster's answer is not that of a key-value store. Which service does it replicate?"
@@ -223,31 +234,31 @@ internal sealed record KeyValueRefusal(string Code, string Message, long? Versio
     public static KeyValueRefusal Of(string key, KeyValueResult result)
     {
         ArgumentNullException.ThrowIfNull(result);
-        return result.Outcome switch
+        return result.Status switch
         {
-            KeyValueOutcome.NotFound => new(NotFound, $"There is no entry '{key}'.", null),
-            KeyValueOutcome.VersionMismatch when result.Version == 0 => new(
+            KeyValueStatus.NotFound => new(NotFound, $"There is no entry '{key}'.", null),
+            KeyValueStatus.VersionMismatch when result.Version == 0 => new(
                 "conflict",
                 $"There is no entry '{key}'; nothing changed.",
                 0
             ),
-            KeyValueOutcome.VersionMismatch => new(
+            KeyValueStatus.VersionMismatch => new(
                 "conflict",
                 $"'{key}' has version {result.Version}; nothing changed.",
                 result.Version
             ),
-            KeyValueOutcome.NotANumber => new(
+            KeyValueStatus.NotANumber => new(
                 "not-a-number",
-                $"'{key}' holds no decimal number of 64 bits; nothing changed.",
+                $"'{key}' does not hold a 64-bit decimal integer; nothing changed.",
                 result.Version
             ),
-            KeyValueOutcome.Overflow => new(
+            KeyValueStatus.Overflow => new(
                 "overflow",
                 $"The sum does not fit into 64 bits; '{key}' did not change.",
                 result.Version
             ),
             _ => throw new PbftFaultyClusterException(
-                $"The cluster answered {result.Outcome}, which is no answer to this operation."
+                $"The cluster answered {result.Status}, which is not a valid result of this operation."
             ),
         };
     }

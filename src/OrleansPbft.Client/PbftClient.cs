@@ -18,7 +18,7 @@ namespace OrleansPbft;
 /// </remarks>
 /// <example>
 /// <code>
-/// await using var client = await PbftClient.ConnectAsync(new() { Endpoint = "http://127.0.0.1:5080" });
+/// await using var client = await PbftClient.ConnectAsync(new() { Endpoints = [new("http://127.0.0.1:5080")] });
 /// var store = new KeyValueClient(client);
 /// await store.PutAsync("greeting", "hello"u8.ToArray());
 /// Console.WriteLine(await store.GetAsync("greeting")); // hello
@@ -71,15 +71,19 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     SkippedMembers IPbftClient.Skipped => Skipped;
 
+    IPbftClient IPbftClient.Signer => this;
+
+    ClusterInfo IPbftClient.Cluster => Cluster;
+
     /// <summary>Creates a client. In a web server or a silo, call <c>AddPbftClient</c> with the same options.</summary>
     /// <remarks>
-    /// With a <see cref="PbftClientOptions.Folder"/> or a <see cref="PbftClientOptions.Cluster"/>, nobody is contacted
+    /// With a <see cref="PbftClientOptions.Folder"/> or a <see cref="PbftClientOptions.Cluster"/>, no silo is contacted
     /// before the first call. Otherwise a silo is asked for the replicas' keys.
     /// </remarks>
     /// <param name="options">Where the cluster is, and optionally the client's key and limits.</param>
     /// <param name="cancellationToken">Cancels the wait for the silo.</param>
     /// <returns>A client that has its own connection. Dispose of the client to close it.</returns>
-    /// <exception cref="ArgumentException">The options are invalid, or do not say where the cluster is.</exception>
+    /// <exception cref="ArgumentException">The options are invalid, or do not specify the cluster.</exception>
     /// <exception cref="PbftConnectionException">
     /// No silo answers at the address, or the response does not describe a cluster.
     /// </exception>
@@ -92,7 +96,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <example>
     /// A key file gives the client the same id in every run:
     /// <code>
-    /// var options = new PbftClientOptions { Endpoint = "http://127.0.0.1:5080", KeyFile = "client.key" };
+    /// var options = new PbftClientOptions { Endpoints = [new("http://127.0.0.1:5080")], KeyFile = "client.key" };
     /// await using var client = await PbftClient.ConnectAsync(options);
     /// </code>
     /// </example>
@@ -114,9 +118,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         }
     }
 
-    /// <summary>
-    /// The id by which the replicas know this client. The id is derived from the client's public key.
-    /// </summary>
+    /// <inheritdoc/>
     public ClientId Id => _context.Signer.Client;
 
     /// <summary>Describes the cluster, as of the newest configuration that this client has verified.</summary>
@@ -125,7 +127,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>True if any request or read is unanswered.</summary>
     internal bool IsWaiting => _requests.IsWaiting || _reads.IsWaiting;
 
-    /// <summary>True if the connection has ended for good, as when the silo serves another cluster by now.</summary>
+    /// <summary>True if the connection has ended permanently, as when the silo now serves another cluster.</summary>
     internal bool IsClosed => _context.Transport.State == TransportState.Closed;
 
     /// <inheritdoc/>
@@ -148,7 +150,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// </returns>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
     ///     path="/*[not(self::summary or self::param)]"/>
-    public Task<OperationOutcome> SubmitAsync(
+    public Task<OperationAnswer> SubmitAsync(
         ReadOnlyMemory<byte> operation,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(operation, _context.Options.RequestTimeout, cancellationToken);
@@ -156,7 +158,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>Submits one operation to be ordered and executed, with a time-out for this call.</summary>
     /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
-    public async Task<OperationOutcome> SubmitAsync(
+    public async Task<OperationAnswer> SubmitAsync(
         ReadOnlyMemory<byte> operation,
         TimeSpan timeout,
         CancellationToken cancellationToken = default
@@ -171,8 +173,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// other operation in between.
     /// </summary>
     /// <remarks>
-    /// <para>A bundle is not a transaction. An operation that has finished counts, whatever happens to the others. The
-    /// replicas may end a bundle after any operation, for example at a limit of its batch. The rest is then
+    /// <para>A bundle is not a transaction. A completed operation stays in effect, even if others fail. The replicas
+    /// may end a bundle after any operation, for example at a limit of its batch. The remaining operations are then
     /// <see cref="ExecutionStatus.NotExecuted"/>, and can be sent again.</para>
     /// <para>Calling this method again creates a new request, which the cluster executes again. So after a failure with
     /// <see cref="PbftException.MayHaveExecuted"/>, read the state before you repeat an operation that is not
@@ -215,22 +217,20 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="PbftNotListedException">
     /// This client is not on the cluster's list of allowed clients.
     /// </exception>
-    /// <exception cref="PbftFaultyClusterException">
-    /// The replies show that more than f replicas are faulty.
-    /// </exception>
+    /// <exception cref="PbftFaultyClusterException">The replies show that more than f replicas are faulty.</exception>
     /// <exception cref="OperationRejectedException">
     /// The caller is code that the replicas execute, such as a replicated grain. Such code must not use a client.
     /// </exception>
     /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
     /// <example>
     /// <code>
-    /// BundleOutcome outcome = await client
+    /// BundleAnswer outcome = await client
     ///     .For("KeyValueStore")
     ///     .SubmitAsync([KeyValueOperation.Put("greeting", "hello"u8), KeyValueOperation.Increment("edits")]);
     /// Console.WriteLine(KeyValueAnswer.Of(outcome, index: 1)); // the new number of edits
     /// </code>
     /// </example>
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) => SubmitAsync(operations, _context.Options.RequestTimeout, cancellationToken);
@@ -254,7 +254,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
     ///     path="/*[not(self::summary or self::param)]"/>
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
         CancellationToken cancellationToken = default
@@ -263,7 +263,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>Runs one read-only operation on the cluster's first service, without ordering if possible.</summary>
     /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/>
-    public Task<OperationOutcome> QueryAsync(
+    public Task<OperationAnswer> QueryAsync(
         ReadOnlyMemory<byte> operation,
         CancellationToken cancellationToken = default
     ) => QueryAsync(operation, _context.Options.RequestTimeout, cancellationToken);
@@ -271,7 +271,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>Runs one read-only operation, with a time-out for this call.</summary>
     /// <returns>The result on which f + 1 replicas agree. Check its <see cref="OperationResult.Status"/>.</returns>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, TimeSpan, CancellationToken)"/>
-    public async Task<OperationOutcome> QueryAsync(
+    public async Task<OperationAnswer> QueryAsync(
         ReadOnlyMemory<byte> operation,
         TimeSpan timeout,
         CancellationToken cancellationToken = default
@@ -299,14 +299,14 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <returns>
     /// The results on which f + 1 replicas agree, in the order of the operations. Check the
-    /// <see cref="OperationResult.Status"/> of each result. <see cref="BundleOutcome.Path"/> says whether the read had
+    /// <see cref="OperationResult.Status"/> of each result. <see cref="BundleAnswer.Path"/> says whether the read had
     /// to be ordered.
     /// </returns>
     /// <exception cref="ArgumentException">
     /// The bundle is empty, has too many operations, or has too many bytes.
     /// </exception>
     /// <exception cref="PbftException">
-    /// The client got no accepted answer, for one of the reasons that
+    /// No result was accepted, for one of the reasons that
     /// <see cref="SubmitAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"/> lists.
     /// </exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
@@ -314,12 +314,12 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <example>
     /// Reads two keys with no write in between:
     /// <code>
-    /// BundleOutcome outcome = await client
+    /// BundleAnswer outcome = await client
     ///     .For("KeyValueStore")
     ///     .QueryAsync([KeyValueOperation.Get("greeting"), KeyValueOperation.Get("edits")]);
     /// </code>
     /// </example>
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) => QueryAsync(operations, _context.Options.RequestTimeout, cancellationToken);
@@ -340,7 +340,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <exception cref="ArgumentOutOfRangeException">The time-out is neither above 0 nor infinite.</exception>
     /// <inheritdoc cref="QueryAsync(IReadOnlyList{ReadOnlyMemory{byte}}, CancellationToken)"
     ///     path="/*[not(self::summary or self::param)]"/>
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
         CancellationToken cancellationToken = default
@@ -365,7 +365,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// No quorum signed within <see cref="PbftClientOptions.RequestTimeout"/>. It is safe to ask again.
     /// </exception>
     /// <exception cref="PbftException">
-    /// Reading the ledger failed for another reason. The derived type says why.
+    /// Reading the ledger failed for another reason. The derived type indicates the cause.
     /// </exception>
     /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled.</exception>
     /// <exception cref="ObjectDisposedException">The client was already disposed.</exception>
@@ -410,7 +410,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         _route = route;
     }
 
-    private Task<BundleOutcome> SubmitAsync(
+    private Task<BundleAnswer> SubmitAsync(
         int service,
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
@@ -424,7 +424,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
             cancellationToken
         );
 
-    private async Task<BundleOutcome> QueryAsync(
+    private async Task<BundleAnswer> QueryAsync(
         int service,
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         TimeSpan timeout,
@@ -486,7 +486,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         if (bundle.Length < 1 || bundle.Length > limits.MaxOperationsPerRequest)
         {
             throw new ArgumentException(
-                $"A request has 1 to {limits.MaxOperationsPerRequest} operations, not {bundle.Length}.",
+                $"A request must contain 1 to {limits.MaxOperationsPerRequest} operations, not {bundle.Length}.",
                 nameof(operations)
             );
         }
@@ -495,7 +495,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         return bytes <= limits.MaxRequestBytes
             ? bundle
             : throw new ArgumentException(
-                $"The request takes {bytes} bytes; this cluster allows {limits.MaxRequestBytes}.",
+                $"The request is {bytes} bytes long; this cluster allows {limits.MaxRequestBytes}.",
                 nameof(operations)
             );
     }
@@ -503,19 +503,21 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
     /// <summary>A view of the client that addresses every operation to the service with the given index.</summary>
     private sealed class OfService(PbftClient client, int service) : IPbftClient
     {
-        SkippedMembers IPbftClient.Skipped => client.Skipped;
+        public ClientId Id => client.Id;
+
+        public IPbftClient Signer => client;
 
         public IPbftClient For(string service) => client.For(service);
 
         Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
             client._polls.WaitAsync(client.Prepare(service, [operation], Timeout.InfiniteTimeSpan), cancellationToken);
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => client.SubmitAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => client.QueryAsync(service, operations, client._context.Options.RequestTimeout, cancellationToken);

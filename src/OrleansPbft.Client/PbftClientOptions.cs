@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
@@ -5,21 +6,21 @@ namespace OrleansPbft;
 
 /// <summary>Everything that configures a <see cref="PbftClient"/>: where the cluster is, the key, and the limits.</summary>
 /// <remarks>
-/// <see cref="PbftClient.ConnectAsync"/> and <c>AddPbftClient</c> take these options. Set <see cref="Endpoint"/> or
+/// <see cref="PbftClient.ConnectAsync"/> and <c>AddPbftClient</c> take these options. Set <see cref="Endpoints"/> or
 /// <see cref="Folder"/>, or call <c>UseOrleans</c>. A client copies its options, so later changes do not affect it.
 /// </remarks>
 public sealed record PbftClientOptions
 {
     /// <summary>
-    /// The HTTP address of a silo that relays to all replicas, such as http://127.0.0.1:5080, or the comma-separated
-    /// addresses of several silos of one Orleans cluster. If one stops answering, the client fails over to the next.
+    /// The HTTP address of a silo that forwards to all replicas, such as http://127.0.0.1:5080, or the addresses of
+    /// several silos of one Orleans cluster. If one stops answering, the client fails over to the next.
     /// </summary>
-    /// <value>Null by default. Without <see cref="Cluster"/>, the silo is trusted to name the replicas' keys.</value>
-    public string? Endpoint { get; set; }
+    /// <value>Empty by default. Without <see cref="Cluster"/>, the silo is trusted to name the replicas' keys.</value>
+    public IReadOnlyList<Uri> Endpoints { get; set; } = [];
 
     /// <summary>
-    /// The client folder that <c>pbft keys init</c> or <c>pbft keys client</c> has created. It has the client's key,
-    /// and the cluster file with the replicas' keys and addresses. A federation needs this option.
+    /// The client folder that <c>pbft keys init</c> or <c>pbft keys client</c> has created. It contains the client's
+    /// key, and the cluster file with the replicas' keys and addresses. A federation needs this option.
     /// </summary>
     /// <value>Null by default. The client updates the cluster file when the members change, if it may write there.</value>
     public string? Folder { get; set; }
@@ -34,7 +35,7 @@ public sealed record PbftClientOptions
     /// </summary>
     /// <value>
     /// Null by default. Without this and <see cref="Key"/>, the client uses the key in the <see cref="Folder"/>.
-    /// Without that too, <see cref="PbftClient.ConnectAsync"/> makes a new key, and <c>AddPbftClient</c> fails.
+    /// Without a folder, <see cref="PbftClient.ConnectAsync"/> generates a key, and <c>AddPbftClient</c> fails.
     /// </value>
     public string? KeyFile { get; set; }
 
@@ -42,6 +43,7 @@ public sealed record PbftClientOptions
     public KeyPair? Key { get; set; }
 
     /// <summary>The time-outs and limits of the client's sockets. They do not apply with <c>UseOrleans</c>.</summary>
+    [Experimental(Preview.Id)]
     public WebSocketTransportOptions Transport { get; set; } = new();
 
     /// <summary>
@@ -62,10 +64,12 @@ public sealed record PbftClientOptions
     /// 500 ms by default. The value must be above 0, and should be far below the replicas' request time-out. A lost
     /// message then causes no view change, and the backups soon learn of requests that a silent primary ignores.
     /// </value>
+    [Experimental(Preview.Id)]
     public TimeSpan RetransmitAfter { get; set; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The upper limit of the exponential backoff between retransmissions of a request.</summary>
     /// <value>8 s by default. The value must be at least <see cref="RetransmitAfter"/> and at most 1 h.</value>
+    [Experimental(Preview.Id)]
     public TimeSpan MaxRetransmitAfter { get; set; } = TimeSpan.FromSeconds(8);
 
     /// <summary>
@@ -77,6 +81,7 @@ public sealed record PbftClientOptions
     /// True by default. If false, each call gets its own request, and up to <c>SessionWindow</c> requests (default 64)
     /// are in flight. That is faster for large operations on a network with high latency.
     /// </value>
+    [Experimental(Preview.Id)]
     public bool SharesRequests { get; set; } = true;
 
     /// <summary>
@@ -124,8 +129,8 @@ public sealed record PbftClientOptions
         );
         Require(MaxWaitingCalls >= 1, $"MaxWaitingCalls ({MaxWaitingCalls}) must be 1 or more.");
         Require(Key is null || KeyFile is null, "Set either Key or KeyFile, and not both.");
-        Require(Endpoint is null || Folder is null, "Set either Endpoint or Folder, and not both.");
-        Require(Endpoint is null || Gateway is null, "With UseOrleans, leave Endpoint out.");
+        Require(Endpoints is [] || Folder is null, "Set either Endpoints or Folder, and not both.");
+        Require(Endpoints is [] || Gateway is null, "With UseOrleans, leave Endpoints empty.");
         Require(Cluster is null || Folder is null, "The Folder describes the cluster, so leave Cluster out.");
         return problems;
 

@@ -1,6 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>A request to the cluster ended without an accepted answer. The derived types say why.</summary>
+/// <summary>A request to the cluster ended without an accepted answer. The derived types indicate the cause.</summary>
 /// <param name="code">See <see cref="Code"/>.</param>
 /// <param name="message">A readable description of the failure, with advice on what to do next.</param>
 /// <param name="mayHaveExecuted">See <see cref="MayHaveExecuted"/>.</param>
@@ -27,8 +27,8 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
     public string Code { get; } = code;
 
     /// <summary>
-    /// Whether the operations may have been executed, or may still be. False means that they were not and never will
-    /// be. For a grain call with an id, this covers all attempts with that id (see <c>pbft docs retries</c>).
+    /// Whether the operations may have been executed, or may still be executed. If false, they will never execute. For
+    /// a grain call with an id, this covers all attempts with that id (see <c>pbft docs retries</c>).
     /// </summary>
     public bool MayHaveExecuted { get; } = mayHaveExecuted;
 
@@ -36,10 +36,10 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
     internal bool IsFinal { get; set; }
 }
 
-/// <summary>Fewer than f + 1 replicas gave the same answer in time.</summary>
+/// <summary>Fewer than f + 1 replicas sent matching replies in time.</summary>
 /// <remarks>
-/// If <see cref="PbftException.MayHaveExecuted"/> is true, the outcome is unknown: read what the operations change
-/// before you repeat them.
+/// If <see cref="PbftException.MayHaveExecuted"/> is true, the outcome is unknown: read the affected state before you
+/// repeat the operations.
 /// </remarks>
 /// <param name="message">Says what the client waited for, and for how long.</param>
 /// <param name="mayHaveExecuted">False only if the request never left this client.</param>
@@ -47,7 +47,7 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
 public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("no-quorum", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster was too busy until the request's time was up, or the queue of this client is full.</summary>
+/// <summary>The cluster was too busy until the request timed out, or this client's queue is full.</summary>
 /// <param name="message">Says whether the cluster or the client is overloaded.</param>
 /// <param name="retryAfter">See <see cref="RetryAfter"/>.</param>
 /// <param name="mayHaveExecuted">False if the queue of this client is full.</param>
@@ -94,14 +94,14 @@ public sealed class PbftNotListedException : PbftException
 /// The client opens a new session for later requests. The failed request is not repeated, because the cluster may have
 /// executed it.
 /// </remarks>
-/// <param name="message">What the replicas said.</param>
+/// <param name="message">Describes the replicas' reply.</param>
 public sealed class PbftSessionLostException(string message)
     : PbftException("session-lost", message, mayHaveExecuted: true);
 
 /// <summary>The cluster executed the operations once, but no longer keeps their results. Do not send them again.</summary>
 /// <remarks>
-/// Also thrown for the repetition of a grain call with an id, if its result was not kept because its user already had
-/// 16 MiB of stored results above 1 KiB.
+/// Also thrown for the repetition of a grain call with an id, if the result was not stored because the user's results
+/// above 1 KiB already occupied 16 MiB.
 /// </remarks>
 public sealed class PbftResultDroppedException : PbftException
 {
@@ -126,7 +126,7 @@ public sealed class PbftResultDroppedException : PbftException
 /// A grain call was executed, but this program cannot read its result, or an event, a stream item or an observer's call
 /// that it caused. Usually the replicas have another version of a type. Do not repeat the call, except with its call id.
 /// </summary>
-/// <param name="message">Names the part of the value that does not fit.</param>
+/// <param name="message">Names the part of the value that cannot be deserialized.</param>
 /// <param name="inner">The cause.</param>
 public sealed class PbftResultUnreadableException(string message, Exception? inner = null)
     : PbftException("result-unreadable", message, mayHaveExecuted: true, inner)
@@ -134,7 +134,7 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
     /// <param name="call">The subject of the message, such as <c>IAccount.Deposit</c>.</param>
     internal static PbftResultUnreadableException Of(string call, Exception cause) =>
         new(
-            $"{call} was executed, so do not repeat it. But what it sent does not fit this program. Update the program to the replicas' version. {cause.Message}",
+            $"{call} was executed, so do not repeat it. But the data that it returned does not match this program's types. Update the program to the replicas' version. {cause.Message}",
             cause
         );
 }
@@ -144,7 +144,7 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 /// or failed, and the new call was not executed. <see cref="PbftException.MayHaveExecuted"/> is true, because the first
 /// call may have been an attempt at the same work, by another version of the program.
 /// </summary>
-/// <param name="message">Says what to do.</param>
+/// <param name="message">Explains how to proceed.</param>
 public sealed class PbftCallIdConflictException(string message)
     : PbftException("call-id-conflict", message, mayHaveExecuted: true)
 {
@@ -159,7 +159,7 @@ public sealed class PbftCallIdConflictException(string message)
 }
 
 /// <summary>A query needs an index that is still being filled. Nothing changed. Try again later.</summary>
-/// <param name="message">Names the index, and says how far the fill has come.</param>
+/// <param name="message">Names the index, and reports the progress of the fill.</param>
 public sealed class PbftIndexNotReadyException(string message)
     : PbftException("index-not-ready", message, mayHaveExecuted: false);
 
@@ -192,9 +192,7 @@ public sealed class PbftOperationException(ExecutionStatus status, string messag
         mayHaveExecuted: false
     )
 {
-    /// <summary>
-    /// Says why the operation has no result.
-    /// </summary>
+    /// <summary>The reason why the operation has no result.</summary>
     public ExecutionStatus Status { get; } = status;
 
     /// <summary>The exception that a replicated grain threw; null if none did.</summary>
@@ -225,7 +223,7 @@ public sealed class PbftOperationException(ExecutionStatus status, string messag
             ExecutionStatus.Done => result.Data,
             var status
                 when status == ExecutionStatus.Rejected || status == ExecutionStatus.Failed && !result.Data.IsEmpty =>
-                throw new PbftOperationException(result.Status, System.Text.Encoding.UTF8.GetString(result.Data.Span)),
+                throw new PbftOperationException(result.Status, BuiltInError.Describe(result.Data.Span)),
             ExecutionStatus.ResultTooLarge => throw new PbftOperationException(
                 result.Status,
                 result.Data.IsEmpty
@@ -240,22 +238,22 @@ public sealed class PbftOperationException(ExecutionStatus status, string messag
 }
 
 /// <summary>
-/// f + 1 replicas agreed on an answer that no correct replica gives, or more than f of them disagree with the rest. So
-/// more than f are faulty, or they run different versions.
+/// f + 1 replicas agreed on an invalid result, or more than f replicas disagree with the rest. Either more than f
+/// replicas are faulty, or the replicas run different versions.
 /// </summary>
 /// <param name="message">Describes the replicas' answers.</param>
 public sealed class PbftFaultyClusterException(string message)
     : PbftException("faulty-cluster", message, mayHaveExecuted: true);
 
-/// <summary>A silo refused a request of its HTTP API. Nothing changed.</summary>
-/// <param name="status">See <see cref="Status"/>.</param>
-/// <param name="code">The kind of refusal in one word, as the silo gave it.</param>
-/// <param name="message">What the silo said.</param>
-public sealed class PbftRefusedException(int status, string code, string message)
+/// <summary>A silo rejected a request to its HTTP API. Nothing changed.</summary>
+/// <param name="statusCode">See <see cref="StatusCode"/>.</param>
+/// <param name="code">The machine-readable error code that the silo returned.</param>
+/// <param name="message">The silo's error message.</param>
+public sealed class PbftRefusedException(int statusCode, string code, string message)
     : PbftException(code, message, mayHaveExecuted: false)
 {
     /// <summary>The HTTP status that the silo answered with.</summary>
-    public int Status { get; } = status;
+    public int StatusCode { get; } = statusCode;
 }
 
 /// <summary>
@@ -270,7 +268,7 @@ public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Ex
 {
     /// <summary>The index of the call's ledger entry, to pass to <see cref="IPbftClient.GetReceiptAsync"/>.</summary>
     /// <value>
-    /// Null if the call changed nothing and the ledger had no room for an entry. Such a call never gets a receipt.
+    /// Null if the call changed nothing and the ledger had no space for an entry. No receipt exists for such a call.
     /// </value>
     public long? LedgerIndex { get; } = ledgerIndex;
 }
@@ -279,15 +277,15 @@ public sealed class PbftNoReceiptException(long? ledgerIndex, string message, Ex
 /// A <see cref="Receipt"/> is intact, but too many of the keys that signed it have been retired, and may have been stolen
 /// since. Ask for a new proof. If you know that the receipt is older than any theft, pass <c>trustRetiredKeys</c>.
 /// </summary>
-/// <param name="message">Names the epochs, and counts the keys.</param>
+/// <param name="message">States the epochs, and how many of the signing keys are still current.</param>
 public sealed class PbftRetiredKeysException(string message)
     : PbftException("retired-keys", message, mayHaveExecuted: true);
 
 /// <summary>
-/// A subscriber cannot go on from its position, and never will. Either the replicas no longer keep its next events, or
-/// the position is of another history: of another cluster, or of an event that a recovery or a restore has lost.
+/// A subscriber can never resume from its position. Either the replicas no longer retain the next events, or the
+/// position belongs to another cluster, or to an event that was lost in a recovery or a restore.
 /// </summary>
-/// <remarks>Rebuild what you have derived from the events, and go on after <see cref="ResumeAfter"/>.</remarks>
+/// <remarks>Rebuild what you have derived from the events, and resume after <see cref="ResumeAfter"/>.</remarks>
 public sealed class PbftEventsExpiredException : PbftException
 {
     /// <summary>Creates the exception, with a message that says how to resume the subscription.</summary>
@@ -303,8 +301,8 @@ public sealed class PbftEventsExpiredException : PbftException
         : base("events-expired", message, mayHaveExecuted: false) => ResumeAfter = resumeAfter;
 
     /// <summary>
-    /// A position after which a subscription can resume. If the refused position is older than all kept events, this
-    /// position precedes those events. Otherwise this position is the newest one.
+    /// A position after which a subscription can resume. If the rejected position is older than all retained events,
+    /// this position precedes those events. Otherwise this position is the newest one.
     /// </summary>
     public EventPosition ResumeAfter { get; }
 
@@ -313,16 +311,16 @@ public sealed class PbftEventsExpiredException : PbftException
         refusal.IsForeign
             ? new(
                 refusal.Position,
-                $"The events of {log} have never had this subscriber's position. It is of another history: of another cluster or grain type, or from before a recovery, a restore or an import. Read the grains' current state, and go on after {refusal.Position}."
+                $"The events of {log} have never had this subscriber's position. The position comes from another cluster or grain type, or from before a recovery, a restore or an import. Read the grains' current state, and go on after {refusal.Position}."
             )
             : new(log, refusal.Position);
 }
 
 /// <summary>
-/// A grain call with an id, or a signed call, has no final answer. It may have run, and may still run. Repeat it with
-/// the same <see cref="CallId"/>, and never with a new one (see <c>pbft docs retries</c>).
+/// The outcome of a signed call, or of a grain call with an id, is unknown. The call may have run, and may still run.
+/// Repeat it with the same <see cref="CallId"/>, and never with a new one (see <c>pbft docs retries</c>).
 /// </summary>
-/// <remarks>The inner exception says how the last attempt ended, which tells nothing about other attempts.</remarks>
+/// <remarks>The inner exception describes only the last attempt, and implies nothing about other attempts.</remarks>
 public class PbftOutcomeUnknownException : PbftException
 {
     /// <summary>Creates the exception.</summary>
@@ -335,21 +333,22 @@ public class PbftOutcomeUnknownException : PbftException
     private protected PbftOutcomeUnknownException(string code, string callId, string message, Exception? inner)
         : base(code, message, mayHaveExecuted: true, inner) => CallId = callId;
 
-    /// <summary>The call's id, for <c>WithCallId</c>. A signed call that was given none has a random one.</summary>
+    /// <summary>The call's id, for <c>WithCallId</c>. A signed call uses a random id by default.</summary>
     public string CallId { get; }
 
     /// <summary>
     /// The last attempt of a signed call, as a compact JWS for <c>SigningClient.ResendAsync</c>; null for other calls.
-    /// Whoever has it can read the arguments, and fetch the result.
+    /// Anybody who holds the token can read the arguments, and fetch the result.
     /// </summary>
     public string? Token { get; init; }
 }
 
 /// <summary>
-/// The agreed time has passed the expiry of a signed call's token, which will never run. That settles only this token,
-/// because another one with the same id may run. Make the call again with the same <see cref="PbftOutcomeUnknownException.CallId"/>.
+/// A signed call's token has expired by the agreed time, and will never run. This applies only to the token that was
+/// sent: another token with the same id may still run. Make the call again with the same
+/// <see cref="PbftOutcomeUnknownException.CallId"/>.
 /// </summary>
 /// <param name="callId">See <see cref="PbftOutcomeUnknownException.CallId"/>.</param>
-/// <param name="message">Says what to do.</param>
+/// <param name="message">Explains how to proceed.</param>
 public sealed class PbftCallExpiredException(string callId, string message)
     : PbftOutcomeUnknownException("call-expired", callId, message, inner: null);

@@ -111,7 +111,7 @@ internal readonly struct Effect
     /// <summary>The authenticated bytes to pass on unchanged, of a <see cref="EffectKind.Relay"/>.</summary>
     public ReadOnlyMemory<byte> Envelope => Request?.Envelope ?? Message.Envelope;
 
-    /// <summary>The request that is ordered or relayed, or null.</summary>
+    /// <summary>The request that is ordered or forwarded, or null.</summary>
     public Request? Request => _subject as Request;
 
     public Reply ReplyMessage => (Reply)_subject!;

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a faulty replica did.</summary>
+/// <summary>The kinds of protocol violation that prove a replica faulty.</summary>
 internal enum EvidenceKind : byte
 {
     /// <summary>A primary signed two different digests for one view and sequence number.</summary>

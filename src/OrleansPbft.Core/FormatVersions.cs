@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The versions of formats and behaviour that this build has (docs/reference/compatibility.md).</summary>
+/// <summary>The versions of formats and behaviour that this build supports (docs/reference/compatibility.md).</summary>
 /// <remarks>
 /// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
 /// a price in <see cref="Work"/> needs a new version, from 1.0.0 on. The change must apply only while

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The kinds of input that a <c>Replica</c> gets from its host.</summary>
+/// <summary>The kinds of input that a <c>Replica</c> receives from its host.</summary>
 internal enum InputKind : byte
 {
     /// <summary>Nothing; never a valid input.</summary>
@@ -10,7 +10,7 @@ internal enum InputKind : byte
     Request,
 
     /// <summary>
-    /// A PRE-PREPARE arrived: from the primary, relayed by a peer, or from this replica's own <see cref="Leader"/>.
+    /// A PRE-PREPARE arrived: from the primary, forwarded by a peer, or from this replica's own <see cref="Leader"/>.
     /// </summary>
     PrePrepare,
 
@@ -132,7 +132,7 @@ internal readonly struct Input
     /// <summary>The sequence number of the saved state. Valid only for <see cref="InputKind.StateSaved"/>.</summary>
     public SequenceNumber Saved => new(_number);
 
-    /// <summary>What the wall clock shows; only of kind <see cref="InputKind.WallClock"/>.</summary>
+    /// <summary>The wall-clock time; valid only for <see cref="InputKind.WallClock"/>.</summary>
     public Instant WallTime => new(_number);
 
     public Request Request => (Request)_subject!;

@@ -76,7 +76,7 @@ internal enum JournalRecordKind : byte
 /// <summary>One record of a replica's journal.</summary>
 /// <param name="View">The view that the record is about. Records about checkpoints do not depend on it.</param>
 /// <param name="Subject">
-/// What the record has beside these numbers, by <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
+/// The record's payload, which depends on the <see cref="JournalRecordKind"/>. A <see cref="PrePrepare"/> for
 /// PrePrepared, and for a Committed whose batch no earlier record has. The <see cref="ViewChange"/> for ViewLeft. The
 /// <see cref="NewView"/> for ViewEntered. The <see cref="StableCheckpoint"/> for Certificate. The
 /// <see cref="StateSnapshot"/> for StableState and StateFetched, unless the storage has another state after a restart.

@@ -105,7 +105,7 @@ internal enum ProtocolEventKind : byte
     /// <summary>All key ranges of the damaged state are intact again, and saved.</summary>
     StateRepaired,
 
-    /// <summary>This replica begins to try a draft. The event has the draft's digest and slot.</summary>
+    /// <summary>This replica begins a draft's trial. The event has the draft's digest and slot.</summary>
     TrialStarted,
 
     /// <summary>This replica has ended its trial of the draft with this digest, for slot n.</summary>
@@ -165,7 +165,7 @@ internal enum SuspicionCause : byte
     SlowDisk,
 }
 
-/// <summary>Why an input had no effect. Each reason is counted by its name.</summary>
+/// <summary>Why a replica ignored an input. Each reason is counted by its name.</summary>
 internal enum IgnoreReason : byte
 {
     /// <summary>Not ignored.</summary>
@@ -220,9 +220,7 @@ internal enum IgnoreReason : byte
     UnauthenticatedRequest,
 }
 
-/// <summary>
-/// Something that happened, for logs, traces and metrics. Nothing in the protocol depends on these events.
-/// </summary>
+/// <summary>A protocol event, for logs, traces and metrics. Nothing in the protocol depends on these events.</summary>
 /// <param name="About">The replica that the event concerns, if any.</param>
 /// <param name="RawValue">
 /// The number behind the typed property of this kind of event, such as <see cref="Requests"/>. It is for observers that

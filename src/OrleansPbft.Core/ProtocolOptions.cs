@@ -12,7 +12,7 @@ namespace OrleansPbft;
 /// var forSlowLinks = options with { RequestTimeout = TimeSpan.FromSeconds(5) };
 /// </code>
 /// </example>
-public sealed record ProtocolOptions
+internal sealed record ProtocolOptions
 {
     internal const int DefaultCallIdRetentionSeconds = 86_400;
     internal const int DefaultRangeBytes = 4 << 20;
@@ -111,8 +111,8 @@ public sealed record ProtocolOptions
     /// at this limit finds the state full (see <c>pbft docs storage</c>).
     /// </summary>
     /// <value>
-    /// 0 by default, for equal shares of <see cref="MaxStateMiB"/>. With a larger limit than that, some members together
-    /// can use up the room of the others.
+    /// 0 by default, for equal shares of <see cref="MaxStateMiB"/>. With a larger limit than that, some members
+    /// together can use up the others' quota.
     /// </value>
     public int MaxMemberMiB { get; set; }
 
@@ -213,7 +213,7 @@ public sealed record ProtocolOptions
     internal int RangeBytes { get; init; } = DefaultRangeBytes;
 
     /// <summary>
-    /// How many bytes the <see cref="ChangeHistory"/> may take, however small the state is. Only tests lower it.
+    /// How many bytes the <see cref="ChangeSetLog"/> may take, however small the state is. Only tests lower it.
     /// </summary>
     internal int MinHistoryBytes { get; init; } = DefaultMinHistoryBytes;
 
@@ -222,7 +222,7 @@ public sealed record ProtocolOptions
     /// </summary>
     internal int MinPrefetchedRows { get; init; } = 64;
 
-    /// <summary>From this many grain calls on, only f + 1 replicas are asked first to try a draft. Only tests lower it.</summary>
+    /// <summary>A draft with this many grain calls is first sent to only f + 1 replicas. Only tests lower it.</summary>
     internal int LargeDraftCalls { get; init; } = 8;
 
     /// <summary>How many bytes a replica puts into one answer of a state transfer. Only tests lower it.</summary>
@@ -269,7 +269,7 @@ public sealed record ProtocolOptions
     internal int MaxReplyResultBytes => 2 * MaxResultBytes;
 
     /// <summary>
-    /// Limits the memory of a <see cref="Trial"/>. Once its changed rows take this many bytes, including a fixed cost
+    /// Limits the memory of a <see cref="Trial"/>. Once its changed rows occupy this many bytes, including a fixed cost
     /// for each key, the trial skips its remaining calls.
     /// </summary>
     internal long MaxTrialWeight => MaxChangedWeightInBatch - MaxChangedWeight;
@@ -298,62 +298,16 @@ public sealed record ProtocolOptions
     /// </summary>
     internal IReadOnlyList<string> Problems()
     {
-        var problems = new List<string>();
-        Require(
-            CheckpointInterval is >= 1 and <= 65_536,
-            $"CheckpointInterval ({CheckpointInterval}) must be 1 to 65536."
-        );
-        Require(
-            LogWindow >= 2L * CheckpointInterval && LogWindow <= 16_384,
-            $"LogWindow ({LogWindow}) must be at least twice CheckpointInterval ({CheckpointInterval}), and at most 16384."
-        );
-        Require(MaxBatchSize is >= 1 and <= 65_535, $"MaxBatchSize ({MaxBatchSize}) must be 1 to 65535.");
+        var problems = ErrorsOfAgreedOptions().ConvertAll(static error => error.ToString());
         Require(
             MaxBatchDelay >= TimeSpan.Zero && MaxBatchDelay <= TimeSpan.FromSeconds(1),
             $"MaxBatchDelay ({MaxBatchDelay}) must be 0 to 1 s."
         );
-        Require(Pipeline >= 1 && Pipeline <= LogWindow, $"Pipeline ({Pipeline}) must be 1 to LogWindow ({LogWindow}).");
-        Require(MaxSessions is >= 1 and <= 1_000_000, $"MaxSessions ({MaxSessions}) must be 1 to 1000000.");
-        Require(MaxStateMiB >= 1, $"MaxStateMiB ({MaxStateMiB}) must be 1 or more.");
         Require(MaxMemberMiB >= 0, $"MaxMemberMiB ({MaxMemberMiB}) must be 0, for equal shares, or more.");
-        Require(CallIdRetentionSeconds >= 60, $"CallIdRetentionSeconds ({CallIdRetentionSeconds}) must be 60 or more.");
         Require(LedgerMiB >= 0, $"LedgerMiB ({LedgerMiB}) must be 0, for no ledger, or more.");
-        Require(FormatVersion >= 1, $"FormatVersion ({FormatVersion}) must be 1 or more.");
-        Require(SessionWindow is >= 1 and <= 1024, $"SessionWindow ({SessionWindow}) must be 1 to 1024.");
-        Require(
-            MaxOperationsPerRequest is >= 1 and <= 65_535,
-            $"MaxOperationsPerRequest ({MaxOperationsPerRequest}) must be 1 to 65535."
-        );
-        Require(
-            MaxRequestBytes is >= 1024 and <= (64 << 20),
-            $"MaxRequestBytes ({MaxRequestBytes}) must be 1024 to 67108864."
-        );
-        Require(
-            MaxResultBytes is >= 1024 and <= (64 << 20),
-            $"MaxResultBytes ({MaxResultBytes}) must be 1024 to 67108864."
-        );
-        Require(
-            MaxBatchBytes >= MaxRequestBytes && MaxBatchBytes <= (128 << 20),
-            $"MaxBatchBytes ({MaxBatchBytes}) must be at least MaxRequestBytes ({MaxRequestBytes}), and at most 134217728."
-        );
-        var minResultBytes =
-            OperationResults.MinBytes(Math.Clamp(MaxOperationsPerRequest, 1, 65_535))
-            + (LedgerMiB > 0 ? OperationResults.LedgerIndexBytes : 0);
-        Require(
-            MaxResultBytes >= minResultBytes,
-            $"MaxResultBytes ({MaxResultBytes}) must be at least {minResultBytes} for MaxOperationsPerRequest ({MaxOperationsPerRequest})."
-        );
-        Require(
-            MaxSessionReplyBytes >= 2L * MaxResultBytes && MaxSessionReplyBytes <= (256 << 20),
-            $"MaxSessionReplyBytes ({MaxSessionReplyBytes}) must be at least twice MaxResultBytes ({MaxResultBytes}), and at most 268435456."
-        );
         Require(
             MaxPendingRequests is >= 1 and <= 1_000_000,
             $"MaxPendingRequests ({MaxPendingRequests}) must be 1 to 1000000."
-        );
-        Require(
-            MaxPendingBytes >= MaxRequestBytes,
-            $"MaxPendingBytes ({MaxPendingBytes}) must be at least MaxRequestBytes ({MaxRequestBytes})."
         );
         Require(
             BusyRetryAfter > TimeSpan.Zero && BusyRetryAfter <= TimeSpan.FromMinutes(1),
@@ -394,6 +348,50 @@ public sealed record ProtocolOptions
         {
             if (!holds)
                 problems.Add(problem);
+        }
+    }
+
+    /// <summary>Lists the <see cref="Problems"/> that a proposal can cause, as codes for a replicated result.</summary>
+    internal List<BuiltInError> ErrorsOfAgreedOptions()
+    {
+        var errors = new List<BuiltInError>();
+        RequireRange(nameof(CheckpointInterval), CheckpointInterval, 1, 65_536);
+        if (LogWindow < 2L * CheckpointInterval || LogWindow > 16_384)
+            errors.Add(new("log-window-invalid", LogWindow, CheckpointInterval, 16_384));
+        RequireRange(nameof(MaxBatchSize), MaxBatchSize, 1, 65_535);
+        if (Pipeline < 1 || Pipeline > LogWindow)
+            errors.Add(new("pipeline-invalid", Pipeline, LogWindow));
+        RequireRange(nameof(MaxSessions), MaxSessions, 1, 1_000_000);
+        RequireAtLeast(nameof(MaxStateMiB), MaxStateMiB, 1);
+        RequireAtLeast(nameof(CallIdRetentionSeconds), CallIdRetentionSeconds, 60);
+        RequireAtLeast(nameof(FormatVersion), FormatVersion, 1);
+        RequireRange(nameof(SessionWindow), SessionWindow, 1, 1024);
+        RequireRange(nameof(MaxOperationsPerRequest), MaxOperationsPerRequest, 1, 65_535);
+        RequireRange(nameof(MaxRequestBytes), MaxRequestBytes, 1024, 64 << 20);
+        RequireRange(nameof(MaxResultBytes), MaxResultBytes, 1024, 64 << 20);
+        if (MaxBatchBytes < MaxRequestBytes || MaxBatchBytes > (128 << 20))
+            errors.Add(new("batch-bytes-invalid", MaxBatchBytes, MaxRequestBytes, 128 << 20));
+        var minResultBytes =
+            OperationResults.MinBytes(Math.Clamp(MaxOperationsPerRequest, 1, 65_535))
+            + (LedgerMiB > 0 ? OperationResults.LedgerIndexBytes : 0);
+        if (MaxResultBytes < minResultBytes)
+            errors.Add(new("result-bytes-invalid", MaxResultBytes, minResultBytes, MaxOperationsPerRequest));
+        if (MaxSessionReplyBytes < 2L * MaxResultBytes || MaxSessionReplyBytes > (256 << 20))
+            errors.Add(new("reply-bytes-invalid", MaxSessionReplyBytes, MaxResultBytes, 256 << 20));
+        if (MaxPendingBytes < MaxRequestBytes)
+            errors.Add(new("pending-bytes-invalid", MaxPendingBytes, MaxRequestBytes));
+        return errors;
+
+        void RequireRange(string name, int value, int least, int most)
+        {
+            if (value < least || value > most)
+                errors.Add(new("option-out-of-range", name, value, least, most));
+        }
+
+        void RequireAtLeast(string name, int value, int least)
+        {
+            if (value < least)
+                errors.Add(new("option-too-small", name, value, least));
         }
     }
 }

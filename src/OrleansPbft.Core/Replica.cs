@@ -31,7 +31,7 @@ internal sealed class Replica : IReplicaState
     private readonly EndorsementCollector _collector;
     private readonly ReplicaComponent[] _components;
 
-    /// <summary>Makes a replica in view 0, at the start of its epoch.</summary>
+    /// <summary>Creates a replica in view 0, at the start of its epoch.</summary>
     /// <exception cref="ArgumentException">
     /// The options contradict each other, or the replica is not in the cluster.
     /// </exception>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What the components of one replica share: its identity, its clock, and where their output goes.</summary>
+/// <summary>The context that a replica's components share: its identity, its clock, and the output buffers.</summary>
 internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IReplicaState state)
 {
     public ReplicaId Self => self;
@@ -58,7 +58,7 @@ internal sealed class ReplicaContext(ReplicaId self, ProtocolOptions options, IR
 }
 
 /// <summary>A part of a replica that owns its state. It reads other parts through <see cref="IReplicaState"/>, and
-/// tells them of changes with a <see cref="ReplicaEvent"/>.</summary>
+/// notifies them of changes with a <see cref="ReplicaEvent"/>.</summary>
 internal abstract class ReplicaComponent(ReplicaContext context)
 {
     /// <summary>When <see cref="Poll"/> next has something to do, if no input comes before.</summary>

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What one component of a replica tells the others. <see cref="Replica"/> routes it within the same step.
+/// A notification between a replica's components. <see cref="Replica"/> routes it within the same step.
 /// </summary>
 internal abstract record ReplicaEvent
 {
@@ -31,7 +31,7 @@ internal abstract record ReplicaEvent
     /// <summary>This replica has given up the view that it leads.</summary>
     public sealed record Resigned : ReplicaEvent;
 
-    /// <summary>This replica begins to try the calls of the primary's draft for the next sequence number.</summary>
+    /// <summary>This replica begins the trial of the primary's draft for the next sequence number.</summary>
     public sealed record TrialStarted : ReplicaEvent;
 
     /// <summary>

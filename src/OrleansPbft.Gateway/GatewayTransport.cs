@@ -125,7 +125,7 @@ internal sealed class GatewayTransport(
                 if (++failures >= MaxFailures)
                 {
                     _problem =
-                        "No silo with a replica answers in this Orleans cluster. Start the silos that call AddPbftReplica. "
+                        "No silo with a replica answers in this Orleans cluster. Start the silos that call AddPbftOrleansClusterMember. "
                         + $"If they run, ask 'pbft doctor' there. For a federation, use AddPbftClient instead. The last error: {failure.Message}";
                 }
 

@@ -7,7 +7,7 @@ namespace OrleansPbft.Gateway;
 /// activated on any silo with a replica, so any grain key will do.
 /// </summary>
 /// <remarks>
-/// The alias has the version of <see cref="Core.LinkFrame.Subprotocol"/>, so that a client which would misread the
+/// The alias contains the version of <see cref="Core.LinkFrame.Subprotocol"/>, so that a client which would misread the
 /// replies cannot call this grain.
 /// </remarks>
 [Alias("OrleansPbft.IGatewayGrainV3")]

@@ -5,7 +5,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Gateway;
 
-/// <summary>What a silo tells the transport of its own client. An Orleans client has none.</summary>
+/// <summary>The hooks that a silo provides to its own client's transport. Not used by an Orleans client.</summary>
 /// <param name="Started">Completes when the silo can make grain calls.</param>
 /// <param name="HasGateway">False while no silo has a replica.</param>
 /// <param name="OnConnected">Lets the silo's own replica announce new epochs to the connection.</param>
@@ -45,7 +45,7 @@ internal sealed class OrleansGateway(IClusterClient? given) : IClusterGateway
         var connection = new EpochFollower(
             cluster,
             (follower, epoch) =>
-                new GatewayTransport(orleans, epoch.Cluster.All, TimeProvider.System, follower)
+                new GatewayTransport(orleans, epoch.Size.All, TimeProvider.System, follower)
                 {
                     Started = silo?.Started ?? Task.CompletedTask,
                     HasGateway = () => silo?.HasGateway() != false,

@@ -1,8 +1,11 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft;
 
-/// <summary>Adds Orleans as a way for a client to reach the replicas.</summary>
+/// <summary>Lets a client use Orleans as its transport to the replicas.</summary>
+[Experimental(Preview.Id)]
 public static class PbftClientOptionsExtensions
 {
     /// <summary>Makes the client send its requests through Orleans, to replicas in that Orleans cluster.</summary>

@@ -3,7 +3,7 @@ using Orleans.Metadata;
 
 namespace OrleansPbft.Gateway;
 
-/// <summary>Is registered on a silo that has a replica or is a client of replicas.</summary>
+/// <summary>A marker service, registered on a silo that has a replica or is a client of replicas.</summary>
 /// <param name="CanHostGrains">False if the program lacks the assembly that hosts replicated grains.</param>
 internal sealed record PbftSilo(bool CanHostGrains);
 
@@ -21,7 +21,7 @@ internal sealed class RequiresReplicaAttribute : Attribute, IGrainPropertiesProv
 {
     /// <summary>The sentences in error messages that name the missing line.</summary>
     public const string Advice =
-        "In UseOrleans, add silo.AddPbftReplica(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server. "
+        "In UseOrleans, add silo.AddPbftOrleansClusterMember(folder), silo.AddPbftFederationMember(folder) or silo.AddPbftLocalCluster(), from the package OrleansPbft.Server. "
         + "To use replicas elsewhere, add silo.AddPbftClient(...).";
 
     /// <summary>The grain property that marks such a class in the cluster's manifest.</summary>

@@ -71,9 +71,7 @@ internal sealed class EpochContext : IReplicaEpoch
     /// <summary>The names of all replicated services, separated by commas.</summary>
     public string Service => Info.Service;
 
-    /// <summary>
-    /// The only clients that may assign names and roles to clients. Empty if roles are not used.
-    /// </summary>
+    /// <summary>The only clients that may assign names and roles to clients. Empty if roles are not used.</summary>
     public RoleAuthorityList RoleAuthority { get; private init; } = [];
 
     /// <summary>
@@ -93,7 +91,7 @@ internal sealed class EpochContext : IReplicaEpoch
     /// </summary>
     public EnvelopeVerifier Verifier { get; }
 
-    /// <summary>Makes a cluster without epochs, whose replicas are all in this process.</summary>
+    /// <summary>Creates a cluster without epochs, whose replicas are all in this process.</summary>
     public static EpochContext CreateLocal(
         ProtocolOptions options,
         string service,

@@ -19,11 +19,11 @@ internal interface IReplicaEpoch
     /// <summary>True while the members of a new cluster have not agreed on a build of the application.</summary>
     bool AwaitsProgram => false;
 
-    /// <summary>Makes what a replica needs to exchange authenticated messages over a network.</summary>
+    /// <summary>Creates what a replica needs to exchange authenticated messages over a network.</summary>
     ReplicaWire Connect(ReplicaId replica, IEnvelopeSink network, ReplicaResources resources);
 }
 
-/// <summary>Verifies the envelopes that a replica gets, and authenticates those that it sends.</summary>
+/// <summary>Verifies the envelopes that a replica receives, and authenticates those that it sends.</summary>
 /// <param name="Sessions">The keys for MACs; null if everything is signed.</param>
 internal sealed record ReplicaWire(
     IEnvelopeVerifier Verifier,

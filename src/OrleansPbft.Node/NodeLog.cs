@@ -45,7 +45,7 @@ internal static partial class NodeLog
     [LoggerMessage(3007, LogLevel.Error, "{Replica} sends nothing: {Reason}")]
     public static partial void OutOfSpace(this ILogger log, ReplicaId replica, string reason);
 
-    [LoggerMessage(3008, LogLevel.Warning, "{Replica} sends again, because its journal has space")]
+    [LoggerMessage(3008, LogLevel.Warning, "{Replica} resumes sending, because its journal has space again")]
     public static partial void SpaceAvailable(this ILogger log, ReplicaId replica);
 
     [LoggerMessage(
@@ -96,7 +96,7 @@ internal static partial class NodeLog
     [LoggerMessage(
         1309,
         LogLevel.Information,
-        "The cluster.json in {Folder} stays out of date. The silo needs it only if it loses its journal. Replace it with that in {Directory}. {Reason}"
+        "The cluster.json in {Folder} stays out of date. The silo needs it only if it loses its journal. Replace it with the file in {Directory}. {Reason}"
     )]
     public static partial void ClusterFileNotUpdated(this ILogger log, string folder, string directory, string reason);
 
@@ -118,6 +118,6 @@ internal static partial class NodeLog
     [LoggerMessage(1317, LogLevel.Debug, "This silo could not ask {Member} for later epochs, and tries again")]
     public static partial void EpochsNotFetched(this ILogger log, string member, Exception reason);
 
-    [LoggerMessage(1310, LogLevel.Critical, "A member proves another history than this silo has. {Reason}")]
+    [LoggerMessage(1310, LogLevel.Critical, "A member proves epochs that conflict with this silo's. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 }

@@ -285,8 +285,8 @@ internal sealed class ReplicaMonitor(
         _health.OnAccused(evidence.Accused);
         _evidence = [.. _evidence.TakeLast(MaxEvidence - 1), evidence.ToString()];
 
-        // A faulty replica may go on for ever, so the log has only the first accusation, the second, the fourth, the
-        // eighth and so on.
+        // A faulty replica may misbehave indefinitely, so the log contains only the first accusation, the second, the
+        // fourth, the eighth and so on.
         if (System.Numerics.BitOperations.IsPow2(_accusations))
             resources.Log.Accused(Id, evidence);
     }

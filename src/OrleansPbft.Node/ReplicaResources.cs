@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Node;
 
-/// <summary>What a <see cref="ReplicaHost"/> needs from the process that runs the replica.</summary>
+/// <summary>The resources that a <see cref="ReplicaHost"/> needs from the process that runs the replica.</summary>
 internal sealed record ReplicaResources
 {
     public required HostClock Clock { get; init; }
@@ -29,7 +29,7 @@ internal sealed record ReplicaResources
     /// <summary>Lists the calls that the <see cref="ServiceThread"/> refuses. Any thread may call it.</summary>
     public Func<QuarantineDocument[]> ListQuarantines { get; init; } = static () => [];
 
-    /// <summary>Makes the observer, once the replica has recovered.</summary>
+    /// <summary>Creates the observer, once the replica has recovered.</summary>
     public required Func<Replica, ILoopObserver> Observe { get; init; }
 
     public ILogger Log { get; init; } = NullLogger.Instance;

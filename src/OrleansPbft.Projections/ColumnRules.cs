@@ -4,8 +4,8 @@ using Microsoft.EntityFrameworkCore.Metadata;
 namespace OrleansPbft.Projections;
 
 /// <summary>
-/// Predicts the usual refusals of a database from the model. Finding a refused row by trial takes several transactions,
-/// so a client that keeps writing such values could otherwise starve the rows of all other clients.
+/// Predicts from the model which rows a database will reject. Finding a refused row by trial takes several
+/// transactions, so a client that keeps writing such values could otherwise starve the rows of all other clients.
 /// </summary>
 internal static class ColumnRules
 {
@@ -61,7 +61,7 @@ internal static class ColumnRules
         {
             (_, null) when !property.IsNullable => "is null",
             (Sqlite, double.NaN or float.NaN) => "is NaN",
-            (PostgreSql, string text) when text.Contains('\0') => "has the character U+0000",
+            (PostgreSql, string text) when text.Contains('\0') => "contains the character U+0000",
             (PostgreSql, string text)
                 when property.GetMaxLength() is > 0 and var limit && text.EnumerateRunes().Count() > limit =>
                 $"has more than {limit} characters",

@@ -38,7 +38,7 @@ internal sealed record FeedPage(List<GrainChange> Changes, FeedCursor Cursor)
     /// neither can starve the other.
     /// </summary>
     /// <remarks>
-    /// A fill goes on if the feed has expired, because a fill that started again might never end. The scanned values
+    /// A fill continues if the feed has expired, because a fill that started again might never end. The scanned values
     /// are newer than the last position in the feed, so the tables still become complete up to that position.
     /// </remarks>
     /// <returns>Null if a new fill must begin, because the next changes are no longer kept.</returns>

@@ -9,7 +9,7 @@ namespace OrleansPbft.Projections;
 /// <summary>What one change of grain data means for one table.</summary>
 /// <param name="Id">The <see cref="ProjectedRow.Id"/>.</param>
 /// <param name="Row">The new row; null to delete the row, or all rows of a cleared collection.</param>
-/// <param name="Refusal">If not null, the table stays as it is, and the change is set aside for this reason.</param>
+/// <param name="Refusal">If not null, the change is not applied, but recorded as refused for this reason.</param>
 internal sealed record MappedChange(
     Mapping Mapping,
     ValueLocation Location,
@@ -19,7 +19,7 @@ internal sealed record MappedChange(
 );
 
 /// <summary>Copies the fields, a state or a collection of all grains of one type into a database table.</summary>
-/// <param name="map">Makes the row from a grain's key and a value of the codec's type.</param>
+/// <param name="map">Creates the row from a grain's key and a value of the codec's type.</param>
 internal abstract class Mapping(string source, Type rowType, Codec codec, Func<string, object?, ProjectedRow?> map)
 {
     private (IProperty Property, int Scale)[] _scales = [];
@@ -33,8 +33,8 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
 
     /// <summary>Reads the context's model, and refuses one with constraints across rows.</summary>
     /// <remarks>
-    /// The rows are no snapshot: each has the value that its grain had when that row was read. So the rows can violate
-    /// a constraint that the grains always keep.
+    /// The rows are not a snapshot: each contains the value that its grain had when that row was read. So the rows can
+    /// violate a constraint that the grains always keep.
     /// </remarks>
     /// <exception cref="InvalidOperationException">The model does not suit a projection.</exception>
     public void Prepare(DbContext database)
@@ -93,7 +93,7 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
     /// <summary>Applies changes of distinct rows to the table, in the context's transaction.</summary>
     public abstract Task WriteAsync(DbContext database, IEnumerable<MappedChange> changes, CancellationToken stop);
 
-    /// <summary>Deletes the rows that a complete fill has neither written nor set aside.</summary>
+    /// <summary>Deletes the rows that a complete fill has neither written nor recorded as refused.</summary>
     public abstract Task SweepAsync(
         DbContext database,
         long generation,
@@ -116,7 +116,7 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            return (null, $"The mapping has failed: {failure.Message}");
+            return (null, $"The mapping function failed: {failure.Message}");
         }
     }
 }

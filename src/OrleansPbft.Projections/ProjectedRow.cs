@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -6,6 +8,7 @@ namespace OrleansPbft;
 /// The base class of the rows of a <see cref="Projection{TContext}"/>. The projection sets these columns.
 /// </summary>
 [Index(nameof(GrainHash))]
+[Experimental(Preview.Id)]
 public abstract class ProjectedRow
 {
     /// <summary>

@@ -1,9 +1,11 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
 using OrleansPbft.Projections;
 using OrleansPbft.ReplicatedGrains;
 
@@ -19,7 +21,8 @@ namespace OrleansPbft;
 /// skips no change. The rows reflect all changes up to that position, except for each <see cref="RefusedRow"/>, and
 /// some rows may reflect later changes.
 /// </remarks>
-/// <typeparam name="TContext">The context that has the tables.</typeparam>
+/// <typeparam name="TContext">The context that defines the tables.</typeparam>
+[Experimental(Preview.Id)]
 public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     where TContext : DbContext
 {
@@ -35,46 +38,42 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private static readonly TimeSpan Recheck = TimeSpan.FromMilliseconds(500);
 
     private readonly ProjectionBuilder _definition;
-    private readonly Func<Task<IPbftClient>> _connect;
+    private readonly IServiceProvider _services;
     private readonly ProjectionStore _store;
     private readonly ProjectionMonitor _monitor;
     private readonly ILogger _log;
     private readonly bool _createsTables;
+    private PbftClient? _ownClient;
     private volatile Connection? _connection;
     private TaskCompletionSource _progressed = NewSignal();
     private TaskCompletionSource _retryRequested = NewSignal();
     private string? _followedCluster; // the last cluster for which this process has found or filled the tables
 
-    internal Projection(
-        IServiceProvider services,
-        Func<Task<IPbftClient>> connect,
-        ProjectionBuilder definition,
-        bool createsTables
-    )
+    internal Projection(IServiceProvider services, ProjectionBuilder definition, bool createsTables)
     {
         var databases = services.GetRequiredService<IDbContextFactory<TContext>>();
         _log = services.GetRequiredService<ILogger<Projection<TContext>>>();
         _store = new(Name, async stop => await databases.CreateDbContextAsync(stop), definition.Mappings, _log);
         _monitor = new(Name, this, services.GetService<TimeProvider>() ?? TimeProvider.System);
-        _connect = connect;
+        _services = services;
         _definition = definition;
         _createsTables = createsTables;
     }
 
     /// <summary>
-    /// Why the projection stands still; null if it does not. The projection tries again with a backoff of up to 30 s,
-    /// and skips nothing. A single row that fails does not stop the projection, but becomes a <see cref="RefusedRow"/>.
+    /// Why the projection is stalled; null if it is not. The projection tries again with a backoff of up to 30 s, and
+    /// skips nothing. A single row that fails does not stop the projection, but becomes a <see cref="RefusedRow"/>.
     /// </summary>
     public Exception? Failure { get; private set; }
 
     /// <summary>
-    /// Waits until every write that was answered before this call is in the tables, or has been set aside. That
-    /// includes waiting for a migration of the mapped grains.
+    /// Waits until every write that was answered before this call is in the tables, or is a refused row. That includes
+    /// waiting for a migration of the mapped grains.
     /// </summary>
     /// <param name="cancellationToken">
     /// Cancels the wait. There is no time-out, even while <see cref="Failure"/> is set.
     /// </param>
-    /// <returns>The number of rows that are set aside. If that is 0, queries of the tables see all those writes.</returns>
+    /// <returns>The number of refused rows. If that is 0, queries of the tables see all those writes.</returns>
     /// <exception cref="PbftException">The cluster does not answer, or lacks a mapped state or collection.</exception>
     /// <exception cref="UnauthorizedAccessException">The client may not read the changes.</exception>
     /// <exception cref="System.Data.Common.DbException">The database cannot be read.</exception>
@@ -116,7 +115,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// Reads and writes the current value of each <see cref="RefusedRow"/> again. Call this after you have repaired the
     /// table or the mapping.
     /// </summary>
-    /// <returns>The number of rows that are still set aside afterwards.</returns>
+    /// <returns>The number of refused rows that remain afterwards.</returns>
     /// <inheritdoc cref="WaitUntilCurrentAsync" path="/param|/exception"/>
     public async Task<long> RetryRefusedAsync(CancellationToken cancellationToken = default)
     {
@@ -130,9 +129,9 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <summary>Reports the projection's health, without asking the cluster or the database.</summary>
     /// <returns>
     /// The registration's failure status if the projection has a <see cref="Failure"/>, or lags by more than
-    /// <see cref="ProjectionBuilder.MaxLag"/>. Otherwise degraded during a fill, while rows are set aside, or while the
-    /// table of a removed mapping exists. The data has <c>lagSeconds</c>, <c>refusedRows</c> and <c>unmappedTables</c>,
-    /// an array of quoted names.
+    /// <see cref="ProjectionBuilder.MaxLag"/>. Otherwise degraded during a fill, while there are refused rows, or while
+    /// the table of a removed mapping exists. The data contains <c>lagSeconds</c>, <c>refusedRows</c> and
+    /// <c>unmappedTables</c>, an array of quoted names.
     /// </returns>
     /// <example>
     /// <code>
@@ -153,6 +152,18 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
 
     /// <inheritdoc/>
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        try
+        {
+            await FollowAsync(stoppingToken);
+        }
+        finally
+        {
+            await DisposeOwnClientAsync();
+        }
+    }
+
+    private async Task FollowAsync(CancellationToken stoppingToken)
     {
         var failures = 0;
         EventPosition? waitedAt = null;
@@ -267,13 +278,25 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         if (_connection is { } known && !known.CreateReader().IsClosed)
             return known;
         await _store.PrepareAsync(_createsTables, stop);
-        var connection = new Connection(await _connect().WaitAsync(stop), _definition.Sources);
+        _connection = null;
+        await DisposeOwnClientAsync();
+        if (_definition.Client is { } options)
+            _ownClient = await PbftClient.ConnectAsync(options, stop);
+        var connection = new Connection(_ownClient ?? FindHostClient(), _definition.Sources);
         _connection = connection;
         Raise(ref _progressed);
         return connection;
     }
 
-    /// <summary>Returns true if this process can go on from a position, and false if it must fill the tables.</summary>
+    private IPbftClient FindHostClient() =>
+        _services.GetService<IPbftClient>()
+        ?? throw new InvalidOperationException(
+            "The projection needs a client. Call AddPbftClient on the host's services, or set ProjectionBuilder.Client."
+        );
+
+    private ValueTask DisposeOwnClientAsync() => Interlocked.Exchange(ref _ownClient, null)?.DisposeAsync() ?? default;
+
+    /// <summary>Returns true if this process can resume from a position; false if it must fill the tables.</summary>
     /// <remarks>Without the refusals, two processes could take the tables from each other without end.</remarks>
     /// <exception cref="InvalidOperationException">This process must leave the tables alone.</exception>
     private bool IsOwn(ProjectionPosition stored, Connection connection)
@@ -441,11 +464,11 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private sealed class Connection(IPbftClient client, string[] sources)
     {
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
-        public string Cluster => $"{(client as PbftClient)?.Cluster.Id}";
+        public string Cluster => $"{client.Signer.Cluster?.Id}";
 
         public ChangeReader CreateReader() => new(client, sources);
 
-        /// <summary>Returns true if a position is from a history that the cluster has lost in a restore.</summary>
+        /// <summary>Returns true if a position refers to changes that the cluster has lost in a restore.</summary>
         public async Task<bool> HasLostAsync(EventPosition position, CancellationToken cancellationToken)
         {
             try

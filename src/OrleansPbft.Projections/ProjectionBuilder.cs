@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 using OrleansPbft.Projections;
 using OrleansPbft.ReplicatedGrains;
 
@@ -7,19 +9,27 @@ namespace OrleansPbft;
 /// Chooses which fields, states and collections of replicated grains are copied into database rows
 /// (see <c>pbft docs projections</c>).
 /// </summary>
+[Experimental(Preview.Id)]
 public sealed class ProjectionBuilder
 {
     internal ProjectionBuilder() { }
 
     /// <summary>
     /// The version of the mappings; 0 by default. Raise the version when you add, remove or change a mapping, so that
-    /// the tables are filled again. A process never takes the tables from a higher version, or from other mappings with
-    /// the same version.
+    /// the tables are filled again. A process never takes over tables filled by a higher version, or by other mappings
+    /// with the same version.
     /// </summary>
     public int Version { get; set; }
 
     /// <summary>How far the tables may be behind the grains before the health check fails; 1 minute by default.</summary>
     public TimeSpan MaxLag { get; set; } = TimeSpan.FromMinutes(1);
+
+    /// <summary>
+    /// The options of a client that only this projection uses; null by default, for the host's <see cref="IPbftClient"/>.
+    /// With its own key, a projection does not delay the application's calls. Its own client also reconnects if the
+    /// silo serves a recovered cluster.
+    /// </summary>
+    public PbftClientOptions? Client { get; set; }
 
     internal List<Mapping> Mappings { get; } = [];
 
@@ -48,8 +58,9 @@ public sealed class ProjectionBuilder
 /// <remarks>
 /// A mapping function receives the grain's key and a value, and returns a new row, or null to leave the value out. The
 /// value's type is either the type that the grain stores, or a type with a subset of its members under the same names.
-/// If the function throws, the value is set aside as a <see cref="RefusedRow"/>.
+/// If the function throws, the value is recorded as a <see cref="RefusedRow"/>.
 /// </remarks>
+[Experimental(Preview.Id)]
 public sealed class GrainProjectionBuilder
 {
     private readonly ProjectionBuilder _projection;
@@ -93,7 +104,7 @@ public sealed class GrainProjectionBuilder
         ArgumentNullException.ThrowIfNull(map);
         if (_projection.Mappings.Exists(static mapping => mapping.RowType.Name == typeof(TRow).Name))
             throw new ArgumentException(
-                $"{typeof(TRow).Name} has a mapping already. Give each mapping its own class of rows, with a name of its own.",
+                $"{typeof(TRow).Name} is already mapped. Give each mapping its own row class, with a unique name.",
                 nameof(map)
             );
         var codec = Codecs.For(map.Method.Module.Assembly).Of<TValue>();

@@ -6,7 +6,7 @@ namespace OrleansPbft.Projections;
 /// <summary>The log entries of projections (docs/reference/telemetry.md).</summary>
 internal static partial class ProjectionLog
 {
-    [LoggerMessage(4101, LogLevel.Error, "The projection {Name} stands still. It tries again, and skips nothing.")]
+    [LoggerMessage(4101, LogLevel.Error, "The projection {Name} is stalled. It will retry, and skips no changes.")]
     public static partial void Failed(this ILogger log, Exception reason, string name);
 
     [LoggerMessage(

@@ -106,12 +106,12 @@ internal sealed class ProjectionMonitor : IDisposable
             ["unmappedTables"] = unmapped,
         };
         var (status, description) =
-            failure is not null ? (failureStatus, $"The projection stands still: {failure.Message}")
+            failure is not null ? (failureStatus, $"The projection is stalled: {failure.Message}")
             : lag > maxLag ? (failureStatus, $"The tables are {lag.TotalSeconds:F0} s behind the grains.")
             : !isComplete ? (HealthStatus.Degraded, "The projection is starting, or is filling its tables.")
             : refusedRows > 0 ? (HealthStatus.Degraded, $"Rows are set aside: {refusedRows}. See {nameof(RefusedRow)}.")
-            : unmapped is not [] ? (HealthStatus.Degraded, "The mapped tables follow the grains.")
-            : (HealthStatus.Healthy, "The tables follow the grains.");
+            : unmapped is not [] ? (HealthStatus.Degraded, "The mapped tables keep up with the grains.")
+            : (HealthStatus.Healthy, "The tables keep up with the grains.");
         return new(status, string.Join(' ', [description, .. unmapped.Select(AdviseOn)]), failure, data);
     }
 

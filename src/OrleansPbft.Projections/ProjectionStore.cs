@@ -8,7 +8,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 
-/// <summary>The database of a projection: the projected tables, the position, and the rows that are set aside.</summary>
+/// <summary>The database of a projection: the projected tables, the position, and the list of refused rows.</summary>
 /// <remarks>
 /// Each method that writes rows takes the position that was stored when their values were read, and returns the new
 /// position. It throws a <see cref="DbUpdateConcurrencyException"/> if another process has committed since. So no row

@@ -1,11 +1,13 @@
 using System.ComponentModel.DataAnnotations;
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
 /// <summary>
-/// A change that a projection has set aside, because the database refused the row, the mapping function threw, or the
-/// value could not be read. The projected table keeps the row's earlier contents, if it had any.
+/// A change that a projection has skipped and recorded, because the database refused the row, the mapping function
+/// threw, or the value could not be read. The projected table keeps the row's earlier contents, if it had any.
 /// </summary>
 /// <remarks>
 /// The projection tries again when the value changes, when it fills its tables, and after
@@ -18,37 +20,38 @@ namespace OrleansPbft;
 /// </code>
 /// </example>
 [PrimaryKey(nameof(Projection), nameof(RowType), nameof(RowId))]
+[Experimental(Preview.Id)]
 public sealed class RefusedRow
 {
     /// <summary>The <see cref="ProjectionPosition.Name"/> of the projection.</summary>
     [MaxLength(200)]
-    public string Projection { get; set; } = "";
+    public string Projection { get; internal set; } = "";
 
     /// <summary>The name of the row's class.</summary>
     [MaxLength(200)]
-    public string RowType { get; set; } = "";
+    public string RowType { get; internal set; } = "";
 
     /// <summary>The <see cref="ProjectedRow.Id"/> of the row that is missing or out of date.</summary>
-    public Guid RowId { get; set; }
+    public Guid RowId { get; internal set; }
 
     /// <summary>The type and the key of the grain, such as <c>Shop/berlin</c>. U+0000 is shown as U+FFFD.</summary>
-    public string Grain { get; set; } = "";
+    public string Grain { get; internal set; } = "";
 
     /// <inheritdoc cref="ProjectedRow.CollectionId"/>
-    public long CollectionId { get; set; }
+    public long CollectionId { get; internal set; }
 
     /// <summary>The error message, of at most 1,000 characters.</summary>
-    public string Reason { get; set; } = "";
+    public string Reason { get; internal set; } = "";
 
     /// <summary>The storage key of the value, in base64.</summary>
-    public string Location { get; set; } = "";
+    public string Location { get; internal set; } = "";
 
     /// <inheritdoc cref="ProjectedRow.Generation"/>
-    public long Generation { get; set; }
+    public long Generation { get; internal set; }
 
     /// <summary>
-    /// Set this column, also in SQL, to have the value read and written again. An idle projection notices that within
-    /// about 10 s.
+    /// Set this column, in code or in SQL, to make the projection read and write the value again. An idle projection
+    /// notices the request within about 10 s.
     /// </summary>
     public bool ShouldRetry { get; set; }
 }

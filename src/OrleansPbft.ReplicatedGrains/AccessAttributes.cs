@@ -4,7 +4,7 @@ namespace OrleansPbft;
 
 /// <summary>
 /// Lets only other replicated grains call a method, or all methods of a class or interface. The replicas check this.
-/// Any other caller gets an <see cref="UnauthorizedAccessException"/>.
+/// Any other caller receives an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
 /// <param name="callers">The interfaces of the grains that may call. An empty list allows all grains.</param>
 [AttributeUsage(AttributeTargets.Method | AttributeTargets.Class | AttributeTargets.Interface)]
@@ -57,16 +57,16 @@ public enum GrainData
     /// <summary>The keys of the grains that exist.</summary>
     Keys = 1,
 
-    /// <summary>The fields and states of each grain, the entries of its durable collections, and its waiting work.</summary>
+    /// <summary>Each grain's fields and states, the entries of its collections, and its scheduled work.</summary>
     State = 2,
 
     /// <summary>The events that the grains publish.</summary>
     Events = 4,
 
     /// <summary>
-    /// Who changed each grain, when, and through which method (<see cref="KeepHistoryAttribute"/>). The values and events
-    /// in a history also need <see cref="State"/> and <see cref="Events"/>. In the ledger, this right shows the arguments
-    /// and results of other clients' direct calls to the grain.
+    /// Who changed each grain, when, and through which method (<see cref="KeepHistoryAttribute"/>). The values and
+    /// events in a history also need <see cref="State"/> and <see cref="Events"/>. In the ledger, this permission
+    /// reveals the arguments and results of other clients' direct calls to the grain.
     /// </summary>
     History = 8,
 
@@ -100,7 +100,7 @@ public sealed class AllowReadAttribute(GrainData data) : Attribute
     /// <summary>The kinds of data that clients may read.</summary>
     public GrainData Data { get; } = data;
 
-    /// <summary>Roles, separated by commas, of which the client needs one. Null lets every client read.</summary>
+    /// <summary>Comma-separated roles, of which the client needs one. Null lets every client read.</summary>
     public string? Roles { get; set; }
 
     /// <summary>

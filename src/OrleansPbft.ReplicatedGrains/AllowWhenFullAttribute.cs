@@ -6,8 +6,8 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// While the state is full, a call of this method is undone if it makes the state larger. So do not mark a method that
-/// must count whatever its result is, such as a bet or a check of a PIN. The attribute works in the interface and in the
-/// class, and also on <c>ReceiveReminder</c>. Only the outermost call of a transaction needs it.
+/// must take effect whatever its result is, such as a bet or a check of a PIN. The attribute works in the interface and
+/// in the class, and also on <c>ReceiveReminder</c>. Only the outermost call of a transaction needs it.
 /// </remarks>
 /// <example>
 /// <code>

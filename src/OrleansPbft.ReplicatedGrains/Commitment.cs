@@ -34,21 +34,21 @@ public readonly record struct Commitment : IComparable<Commitment>
 
     internal Digest Digest { get; }
 
-    /// <summary>Makes the salt for one commitment. Keep it as secret as the value. A grain cannot call this.</summary>
+    /// <summary>Generates one commitment's salt. Keep it as secret as the value. A grain cannot call this.</summary>
     /// <returns>32 bytes from the system's cryptographic generator.</returns>
     public static byte[] NewSalt() => RandomNumberGenerator.GetBytes(SaltBytes);
 
     /// <summary>Commits to a value. Nothing is sent.</summary>
     /// <param name="salt">The 32 bytes from <see cref="NewSalt"/>.</param>
     /// <param name="grain">
-    /// The grain that keeps the commitment: <see langword="this"/>, or a reference that was got by the grain's own
-    /// interface. A client's reference by a base interface has another name, and gives another commitment.
+    /// The grain that stores the commitment: <see langword="this"/>, or a reference obtained through the grain's own
+    /// interface. A client's reference through a base interface yields a different commitment.
     /// </param>
     /// <param name="committer">Who commits, usually the name that the grain sees as <c>CallerName</c>.</param>
-    /// <param name="value">The exact bytes. A string stands for its UTF-8, without normalization.</param>
+    /// <param name="value">The exact bytes. A string is encoded as UTF-8, without normalization.</param>
     /// <returns>The commitment.</returns>
     /// <exception cref="ArgumentException">
-    /// The salt has another length, the grain or a string is null, or a string has half a surrogate pair.
+    /// The salt is not 32 bytes long, the grain or a string is null, or a string contains an unpaired surrogate.
     /// </exception>
     public static Commitment Create(
         ReadOnlySpan<byte> salt,
@@ -153,7 +153,7 @@ public readonly record struct Commitment : IComparable<Commitment>
 
     private static Exception Invalid(string problem) => GrainMeter.Throw(new ArgumentException(problem))!;
 
-    /// <summary>Serves an application's own JSON, in which a commitment would otherwise be an empty object.</summary>
+    /// <summary>The converter for an application's own JSON, where a commitment would otherwise be empty.</summary>
     internal sealed class CommitmentJson : JsonConverter<Commitment>
     {
         public override Commitment Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -23,7 +23,7 @@ namespace OrleansPbft;
 /// <typeparam name="TValue">Any type that a grain's state can hold.</typeparam>
 /// <example>
 /// <code>
-/// public sealed class Shop([FromKeyedServices("stock")] IDurableDictionary&lt;string, int&gt; stock)
+/// public sealed class Shop([FromKeyedServices("stock")] IReplicatedDictionary&lt;string, int&gt; stock)
 ///     : ReplicatedGrain, IShop
 /// {
 ///     public Task&lt;string[]&gt; ListItems(string first) =&gt;
@@ -31,7 +31,7 @@ namespace OrleansPbft;
 /// }
 /// </code>
 /// </example>
-public interface IDurableDictionary<TKey, TValue> : IDictionary<TKey, TValue>
+public interface IReplicatedDictionary<TKey, TValue> : IDictionary<TKey, TValue>
     where TKey : notnull
 {
     /// <summary>Enumerates the entries whose keys are at or after <paramref name="start"/>, in order.</summary>
@@ -52,7 +52,7 @@ public interface IDurableDictionary<TKey, TValue> : IDictionary<TKey, TValue>
     /// <exception cref="ArgumentNullException"><paramref name="limit"/> is null.</exception>
     IEnumerable<KeyValuePair<TKey, TValue>> Before(TKey limit);
 
-    /// <summary>Enumerates the entries whose keys begin with a text, or with some parts of a tuple or a record.</summary>
+    /// <summary>Enumerates the entries whose keys begin with a given string, or given tuple or record parts.</summary>
     /// <param name="range">Such as <c>ValueRange.Of(owner)</c> or <c>ValueRange.All.StartingWith("al")</c>.</param>
     /// <returns>A lazy sequence in the range's order, which loads each entry as it is enumerated.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
@@ -75,14 +75,14 @@ public interface IDurableDictionary<TKey, TValue> : IDictionary<TKey, TValue>
 /// <c>[FromKeyedServices("name")]</c> on a constructor parameter.
 /// </summary>
 /// <typeparam name="T">Any type that a grain's state can hold.</typeparam>
-public interface IDurableList<T> : IList<T>;
+public interface IReplicatedList<T> : IList<T>;
 
 /// <summary>
 /// A sorted set whose elements are stored separately. A call loads only the elements that it uses. A grain injects the
 /// set with <c>[FromKeyedServices("name")]</c> on a constructor parameter.
 /// </summary>
-/// <typeparam name="T">Anything that can be the key of an <see cref="IDurableDictionary{TKey, TValue}"/>.</typeparam>
-public interface IDurableSet<T> : ISet<T>
+/// <typeparam name="T">Anything that can be the key of an <see cref="IReplicatedDictionary{TKey, TValue}"/>.</typeparam>
+public interface IReplicatedSet<T> : ISet<T>
     where T : notnull
 {
     /// <summary>Enumerates the elements at or after <paramref name="start"/>, in order.</summary>
@@ -103,7 +103,7 @@ public interface IDurableSet<T> : ISet<T>
     /// <exception cref="ArgumentNullException"><paramref name="limit"/> is null.</exception>
     IEnumerable<T> Before(T limit);
 
-    /// <summary>Enumerates the elements that begin with a text, or with some parts of a tuple or a record.</summary>
+    /// <summary>Enumerates the elements that begin with a given string, or given tuple or record parts.</summary>
     /// <returns>A lazy sequence in the range's order, which loads each element as it is enumerated.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
     /// <exception cref="OperationRejectedException">The range does not fit the type of the elements.</exception>
@@ -116,7 +116,7 @@ public interface IDurableSet<T> : ISet<T>
 /// </summary>
 /// <typeparam name="T">Any type that a grain's state can hold.</typeparam>
 [SuppressMessage("Naming", "CA1711", Justification = "It is a queue, and has the name that Orleans gives to one.")]
-public interface IDurableQueue<T> : IReadOnlyCollection<T>
+public interface IReplicatedQueue<T> : IReadOnlyCollection<T>
 {
     /// <summary>Adds an element at the end.</summary>
     /// <exception cref="OperationRejectedException">

@@ -34,8 +34,8 @@ public sealed class EntryPage<TEntry>
     public string? Next { get; }
 
     /// <summary>
-    /// Null, unless this page stands for one entry that has more than 100 KiB, or that its class cannot load.
-    /// <see cref="Next"/> then leads past that entry.
+    /// Null, unless this page stands for one entry that is larger than 100 KiB, or that its class cannot load.
+    /// <see cref="Next"/> then skips that entry.
     /// </summary>
     public string? Problem { get; }
 }

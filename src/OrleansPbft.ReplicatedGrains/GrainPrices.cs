@@ -7,9 +7,9 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>
 /// <para>Any build may lower a price or raise a limit, because replicas compare outcomes and not steps. The opposite
 /// would fail calls that used to succeed.</para>
-/// <para>So only code that tries a call or answers a read may depend on these numbers. Execution after ordering has
-/// its frozen prices in <see cref="Work"/>. The limits on stored values, which imports and upgrades check, belong to
-/// the stored format. The weaver must not copy a price into grain code, where it would change the program's digest.
+/// <para>So only code that runs a call's trial or answers a read may depend on these numbers. Execution after ordering
+/// has its frozen prices in <see cref="Work"/>. The limits on stored values, which imports and upgrades check, belong
+/// to the stored format. The weaver must not copy a price into grain code, where it would change the program's digest.
 /// </para>
 /// </remarks>
 internal static class GrainPrices
@@ -24,7 +24,7 @@ internal static class GrainPrices
     public const int MaxStackBytes = 6 << 20;
     public const int MaxStackallocBytes = 1024;
 
-    // The overhead around a call. It counts for the request, and never fails a call.
+    // The overhead around a call. It is charged to the request, and never fails a call.
     public const int StepsPerDigestMember = 200; // CallDigest hashes and sorts the members of the arguments
     public const int StepsPerOperation = 200;
     public const int StepsPerOperationByte = 1;

@@ -10,7 +10,7 @@ namespace OrleansPbft;
 /// <see cref="FromFieldAttribute"/> or a <see cref="FromStateAttribute"/>. If the method throws, it has changed nothing,
 /// and calls of that grain fail with a <see cref="PbftMigrationPendingException"/> until a later attempt succeeds.
 /// </remarks>
-/// <param name="number">From 1 on, and above the numbers of all migrations that the class has ever had.</param>
+/// <param name="number">At least 1, and higher than the number of every earlier migration of the class.</param>
 /// <example>
 /// <code>
 /// [Migration(1)]
@@ -20,21 +20,21 @@ namespace OrleansPbft;
 [AttributeUsage(AttributeTargets.Method, Inherited = false)]
 public sealed class MigrationAttribute(int number) : Attribute
 {
-    /// <summary>The migration's place in the order.</summary>
+    /// <summary>The migration's position in the order of execution.</summary>
     public int Number { get; } = number;
 
     /// <summary>
-    /// If above 0, the method's first parameter is a list or a dictionary, and gets at most so many of the stored
+    /// If above 0, the method's first parameter is a list or a dictionary, and receives at most this many stored
     /// elements. The method then runs once for each such <em>page</em>, and each page is a transaction. The default is
     /// 100 for a durable collection, and no pages for other values.
     /// </summary>
     public int PageSize { get; set; }
 }
 
-/// <summary>Gives a parameter of a migration the stored value of a field or property that is <see cref="RetiredAttribute"/>.</summary>
+/// <summary>Binds a migration's parameter to a field or property named in a <see cref="RetiredAttribute"/>.</summary>
 /// <remarks>
-/// A grain that has not stored the member gives the default that it has had. If that default was computed, or the
-/// member never existed, the parameter needs a default value.
+/// If a grain has not stored the member, the parameter receives the member's former default. If that default was
+/// computed, or the member never existed, the parameter needs a default value.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Parameter)]
 public sealed class FromFieldAttribute : Attribute
@@ -59,9 +59,9 @@ public sealed class FromFieldAttribute : Attribute
     public string? State { get; set; }
 }
 
-/// <summary>Gives a parameter of a migration a state or a durable collection that is <see cref="RetiredStateAttribute"/>.</summary>
+/// <summary>Binds a migration's parameter to a state or collection in a <see cref="RetiredStateAttribute"/>.</summary>
 /// <remarks>
-/// A collection arrives in pages, as a list of its elements. Those of a dictionary are
+/// A collection arrives in pages, as a list of its elements. A dictionary's elements are
 /// <see cref="KeyValuePair{TKey, TValue}"/>. See <see cref="MigrationAttribute.PageSize"/>.
 /// </remarks>
 /// <param name="name">The name under which the state or collection was stored.</param>

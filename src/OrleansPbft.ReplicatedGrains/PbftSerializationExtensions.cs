@@ -14,13 +14,13 @@ namespace OrleansPbft;
 public static class PbftSerializationExtensions
 {
     /// <summary>
-    /// Makes Orleans' references to replicated grains encode their calls as a <see cref="PbftClient"/> does. Silos refuse
-    /// the calls of an Orleans client that lacks this. Also lets ordinary grains pass on the exceptions of replicated
-    /// grains, and those of their values that Orleans cannot serialize.
+    /// Makes Orleans' references to replicated grains encode their calls as a <see cref="PbftClient"/> does. Silos
+    /// refuse the calls of an Orleans client that has not called this method. Also lets ordinary grains pass on the
+    /// exceptions of replicated grains, and those of their values that Orleans cannot serialize.
     /// </summary>
     /// <remarks>
-    /// Call this method for an Orleans client. On Linux, that client then also gives up a dead connection after 3 s.
-    /// The methods that set up a silo add the serializer themselves.
+    /// Call this method for an Orleans client. On Linux, that client then also closes a dead connection after 3 s. The
+    /// methods that set up a silo add the serializer themselves.
     /// </remarks>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>

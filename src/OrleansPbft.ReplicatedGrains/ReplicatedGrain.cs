@@ -11,9 +11,9 @@ namespace OrleansPbft;
 /// <para>One call from outside is one transaction. A call that throws has changed nothing, also in the grains that it
 /// called. The grain's fields are stored after each call, except injected services and those marked
 /// <c>[NonSerialized]</c>. The constructor runs for each call.</para>
-/// <para>Several replicas run each call independently, so the code must compute the same everywhere, and wait for
-/// nothing but other replicated grains. The build finds most mistakes, and a call on which the replicas cannot agree
-/// fails without effect (see <c>pbft docs determinism</c>).</para>
+/// <para>Several replicas run each call independently, so the code must be deterministic, and wait for nothing but
+/// other replicated grains. The build finds most mistakes, and a call on which the replicas cannot agree fails without
+/// effect (see <c>pbft docs determinism</c>).</para>
 /// </remarks>
 /// <example>
 /// <code>
@@ -60,12 +60,12 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     protected string Key => Activation.Path.Key;
 
-    /// <summary>The time that all replicas agree on, in UTC. <c>DateTime.UtcNow</c> gives the same.</summary>
+    /// <summary>The time that all replicas agree on, in UTC. <c>DateTime.UtcNow</c> returns the same.</summary>
     protected DateTimeOffset Now => Transaction.Now;
 
     /// <summary>
     /// Random numbers, the same at all replicas and different for each call. <c>Random.Shared</c> and
-    /// <c>Guid.NewGuid()</c> draw from them. They are predictable, so do not use them for secrets or to draw lots.
+    /// <c>Guid.NewGuid()</c> draw from them. They are predictable, so do not use them for secrets or for lotteries.
     /// </summary>
     protected Random Random => Transaction.Random;
 
@@ -92,11 +92,11 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>
     /// The organisation that vouches for <see cref="CallerName"/>, such as <c>bank-a</c>; null if there is no name, or
-    /// the name has no domain. A role means the same in all domains, so check this too if several have the role.
+    /// the name has no domain. A role means the same in all domains, so check this too if several domains use the role.
     /// </summary>
     protected string? CallerDomain => Transaction.CallerInfo?.Domain;
 
-    /// <summary>The name that a role authority gave to <see cref="Caller"/> itself; null if it has none.</summary>
+    /// <summary>The name that a role authority assigned to <see cref="Caller"/> itself; null if it has none.</summary>
     protected string? ClientName => Transaction.ClientInfo?.Name;
 
     /// <summary>
@@ -121,9 +121,9 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     /// <remarks>
     /// <para>An override is evaluated and stored whenever the grain is saved, and until then the grain has no owner. It
-    /// may read only the grain's key and stored data. It may give 32 strings of up to 320 characters, of which null and
-    /// empty ones are ignored. Otherwise the call fails.</para>
-    /// <para>An owner also reads the history and the events from before it became one. Owners do not restrict who may
+    /// may read only the grain's key and stored data. It may return at most 32 strings of up to 320 characters, of
+    /// which null and empty ones are ignored. Otherwise the call fails.</para>
+    /// <para>An owner can also read the history and events that predate its ownership. Owners do not restrict who may
     /// call a method (see <c>pbft docs authorization owners</c>).</para>
     /// </remarks>
     /// <example>
@@ -242,11 +242,11 @@ public abstract class ReplicatedGrain : IGrainBase
 
     /// <summary>
     /// Erases the grain's history, and the events that it has published so far. That is cheap, however many there are.
-    /// The history goes on with an entry that names this call's caller, but has none of its values.
+    /// The history continues with an entry that names this call's caller, but contains none of the call's values.
     /// </summary>
     /// <remarks>
-    /// The ledger, stream items and the results of call ids may have other copies (see <c>pbft docs erasure</c>). The log of a
-    /// journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
+    /// The ledger, stream items and the results of call ids may contain other copies (see <c>pbft docs erasure</c>).
+    /// The log of a journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
     /// </remarks>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
     protected void EraseHistory() => HistoryFeature.Erase(Activation.UseCall());
@@ -260,7 +260,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </returns>
     protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
 
-    /// <summary>Publishes an event. Subscribers get it if the transaction commits, and only then.</summary>
+    /// <summary>Publishes an event. Subscribers receive it if the transaction commits, and only then.</summary>
     /// <param name="event">
     /// The event, of up to 16 KiB as JSON. Its name is the <c>[Alias]</c> or the name of its class.
     /// </param>
@@ -299,7 +299,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <see cref="AllowReadAttribute"/> applies, so check to whom you return the result.
     /// </remarks>
     /// <param name="index">The name of the property.</param>
-    /// <param name="range">The wanted values. A string may have 256 characters.</param>
+    /// <param name="range">The values to find. A string may be up to 256 characters long.</param>
     /// <param name="after"><see cref="IndexPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <typeparam name="TGrain">The grains' interface.</typeparam>

@@ -71,11 +71,11 @@ public static class ReplicatedGrainExtensions
     /// <c>grains.GetGrain&lt;IAccount&gt;("alice").WithCallId("invoice-4711").Deposit(100)</c>.
     /// </summary>
     /// <remarks>
-    /// For a day by default, an id has one outcome. A repetition gets the first result or the first exception, and does not
-    /// run, so another try after a failure takes another id. If an attempt gets no final answer, the call is repeated up to
-    /// three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A different call with that id
-    /// gets a <see cref="PbftCallIdConflictException"/>. Every call through the returned reference carries the id, so get
-    /// a new reference for each call. See <c>pbft docs retries</c>.
+    /// The outcome is stored for a day by default. A repetition does not run, but returns the first result or throws
+    /// the first exception, so a new try after a failure needs a new id. If an attempt gets no final answer, the call
+    /// is repeated up to three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A
+    /// different call with that id throws a <see cref="PbftCallIdConflictException"/>. Every call through the returned
+    /// reference carries the id, so get a new reference for each call. See <c>pbft docs retries</c>.
     /// </remarks>
     /// <param name="grain">
     /// A reference from Orleans, from a client or from a <c>ReplicatedGrainTester</c>. This reference is not modified.
@@ -90,7 +90,7 @@ public static class ReplicatedGrainExtensions
     /// <returns>A new reference to the same grain, whose calls carry the id.</returns>
     /// <exception cref="ArgumentNullException">The grain or the id is null.</exception>
     /// <exception cref="NotSupportedException">
-    /// The reference belongs to an Orleans client without <c>AddPbftSerializer</c>, or is no grain reference.
+    /// The reference belongs to an Orleans client without <c>AddPbftSerializer</c>, or is not a grain reference.
     /// </exception>
     public static TGrain WithCallId<TGrain>(this TGrain grain, string callId)
         where TGrain : class, IReplicatedGrain

@@ -24,7 +24,7 @@ internal interface IGrainServiceObserver
 /// The replicated grains as one service of a replica. A <see cref="GrainRunner"/> tries their calls, and the
 /// <see cref="GrainOutcomeApplier"/> follows the agreed outcomes. This class connects those two with the rest of the silo.
 /// </summary>
-/// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
+/// <param name="clock">Notified when scheduled work is due; null if no scheduler polls are sent.</param>
 internal sealed class ReplicatedGrainService(
     GrainClasses classes,
     ReminderClock? clock = null,

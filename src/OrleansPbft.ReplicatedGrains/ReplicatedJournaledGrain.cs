@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -15,6 +16,7 @@ namespace OrleansPbft;
 /// </typeparam>
 [SuppressMessage("Naming", "CA1716", Justification = "Named as in Orleans, whose overrides are ported.")]
 [SuppressMessage("Design", "CA1030", Justification = "Named as in Orleans.")]
+[Experimental(Preview.Id)]
 public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     where TState : class, new()
     where TEvent : class
@@ -177,7 +179,7 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     {
         if (_isHalfApplied)
             throw new OperationRejectedException(
-                $"{Activation.Path} cannot go on after one of its events has failed. Let the exception pass."
+                $"{Activation.Path} cannot continue after one of its events has failed. Let the exception propagate."
             );
         if (_unconfirmed.Count == 0)
             return;
@@ -216,5 +218,6 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
 /// }
 /// </code>
 /// </example>
+[Experimental(Preview.Id)]
 public abstract class ReplicatedJournaledGrain<TState> : ReplicatedJournaledGrain<TState, object>
     where TState : class, new();

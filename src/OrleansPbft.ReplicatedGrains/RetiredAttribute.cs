@@ -1,16 +1,16 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// Says that a field or property of an earlier version was removed on purpose. The replicas delete its stored values,
-/// after each grain's migrations have read them. Without this attribute, an upgrade that would lose them is refused.
+/// Declares that a field or property was removed on purpose. The replicas delete its stored values, after each grain's
+/// migrations have read them. Without this attribute, an upgrade that would lose them is refused.
 /// </summary>
 /// <remarks>
-/// The members must consent to the upgrade that adds this attribute. Keep it, so that no other member gets the name or id.
+/// Organisations must approve the upgrade that adds this attribute. Keep the attribute, to reserve the name or id.
 /// </remarks>
 [AttributeUsage(AttributeTargets.Class | AttributeTargets.Struct, AllowMultiple = true, Inherited = false)]
 public sealed class RetiredAttribute : Attribute
 {
-    /// <summary>Retires a member that was stored by name.</summary>
+    /// <summary>Retires a field or property that was stored by name.</summary>
     /// <param name="name">The name of the removed field or property, such as <c>_cents</c>.</param>
     public RetiredAttribute(string name) => Name = name;
 
@@ -34,8 +34,8 @@ public sealed class RetiredStateAttribute(string name) : Attribute
 }
 
 /// <summary>
-/// Gives up the events or stream items of one class that the grain has published. Subscribers outside skip them, and a
-/// replicated subscriber gets an error for each item that still waits. Publishing that class fails.
+/// Retires the events or stream items of one class that the grain has published. External subscribers skip them, and a
+/// replicated subscriber receives an error for each pending item. Publishing that class fails.
 /// </summary>
 /// <param name="name">The <see cref="GrainEvent.Name"/> of the events, or the alias or full name of their class.</param>
 [AttributeUsage(AttributeTargets.Class, AllowMultiple = true)]

@@ -13,9 +13,9 @@ namespace OrleansPbft;
 /// or a grain's exception reaches the caller only with a verified receipt. Thread-safe.
 /// </summary>
 /// <remarks>
-/// Each write has an id, by default a random one. Without such a receipt, the client signs the call again with that id,
-/// up to three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A cancelled call may
-/// still run. Reads are ordered, and waiting for events is not supported. See <c>pbft docs retries</c>.
+/// Each write has a call id, random by default. If no verified receipt arrives, the client signs the call again with
+/// that id, up to three times within a minute, and then throws a <see cref="PbftOutcomeUnknownException"/>. A cancelled
+/// call may still run. Reads are ordered, and waiting for events is not supported. See <c>pbft docs retries</c>.
 /// </remarks>
 /// <example>
 /// <code>
@@ -37,7 +37,7 @@ public sealed class SigningClient : IPbftClient
     /// <param name="trusted">The cluster in a recent epoch, from a source other than the relay.</param>
     /// <param name="relay">The server that submits the calls.</param>
     /// <param name="time">The clock for the calls' expiry and for the delays between attempts; null for the system's.</param>
-    /// <exception cref="ArgumentException">An argument is null, or the key is of another curve.</exception>
+    /// <exception cref="ArgumentException">An argument is null, or the key is not on the curve P-256.</exception>
     public SigningClient(ECDsa key, ClusterInfo trusted, ICallRelay relay, TimeProvider? time = null)
         : this(key, new VerifyingRelay(relay, trusted, time ?? TimeProvider.System))
     {
@@ -65,32 +65,61 @@ public sealed class SigningClient : IPbftClient
                 : throw new ArgumentOutOfRangeException(
                     nameof(value),
                     value,
-                    $"A signed call lives for 1 to {SignedCall.MaxLifetimeSeconds} s."
+                    $"The lifetime of a signed call must be 1 to {SignedCall.MaxLifetimeSeconds} s."
                 );
     } = TimeSpan.FromMinutes(1);
+
+    IPbftClient IPbftClient.Signer => this;
 
     bool IPbftClient.OrdersReads => true;
 
     TimeProvider IPbftClient.Time => _relay.Time;
 
-    /// <summary>Signs the key's consent to its name, for <see cref="GrainDataExtensions.EnrollUserAsync"/>.</summary>
-    /// <remarks>Afterwards, <see cref="GrainDataExtensions.GetOwnRolesAsync"/> tells which name the key has got.</remarks>
+    /// <summary>Signs the key's consent to its name, for <see cref="RoleExtensions.EnrollSigningUserAsync"/>.</summary>
+    /// <remarks>After enrolment, <see cref="RoleExtensions.GetOwnRolesAsync"/> returns the key's name.</remarks>
     /// <param name="name">The whole name, such as <c>ada@bank</c>.</param>
     /// <returns>The consent.</returns>
     /// <exception cref="ArgumentException">The name is null or malformed.</exception>
     public KeyConsent CreateConsent(string name) => _signer.CreateConsent(name);
 
     /// <summary>
-    /// Sends the token of a call whose outcome is unknown once more, up to 12 hours after its expiry. This signs nothing,
-    /// so the call runs only if it has neither run nor expired. If it has failed, this throws the grain's exception.
+    /// Resends the token of a call whose outcome is unknown, up to 12 hours after its expiry. This signs nothing, so
+    /// the call runs only if it has neither run nor expired. If it has failed, this throws the grain's exception.
     /// </summary>
     /// <param name="token">The <see cref="PbftOutcomeUnknownException.Token"/>. It may name another relay of the domain.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
+    /// <typeparam name="TGrain">The interface of the called grain.</typeparam>
+    /// <typeparam name="TResult">The type that the grain's method returns.</typeparam>
     /// <returns>What the method has returned.</returns>
+    /// <exception cref="PbftResultUnreadableException">The result does not fit <typeparamref name="TResult"/>.</exception>
     /// <exception cref="PbftCallExpiredException">The token has expired. Make the call again with the same id.</exception>
     /// <exception cref="PbftOutcomeUnknownException">The outcome is still unknown.</exception>
     /// <exception cref="ArgumentException">The token is null or malformed.</exception>
-    public Task<JsonElement> ResendAsync(string token, CancellationToken cancellationToken = default)
+    public async Task<TResult> ResendAsync<TGrain, TResult>(string token, CancellationToken cancellationToken = default)
+        where TGrain : IReplicatedGrain
+    {
+        var reader = new ClientGrainFactory(this).Reader with { RequiresAllMembers = true };
+        var json = await ResendForJsonAsync(token, cancellationToken);
+        try
+        {
+            var codec = Codecs.For(typeof(TGrain).Assembly).Of<TResult>();
+            return (TResult)reader.ReadAll(codec, json, "The result")!;
+        }
+        catch (Exception failure) // reading may run the application's code, such as GetHashCode
+        {
+            throw new PbftResultUnreadableException(
+                $"The call was executed, but its result does not fit the type {TypeNames.Describe(typeof(TResult))}. {failure.Message}",
+                failure
+            );
+        }
+    }
+
+    /// <summary>Like <see cref="ResendAsync{TGrain, TResult}"/>, for a method without a result.</summary>
+    /// <returns>A task that completes when a verified receipt shows that the method has returned.</returns>
+    public Task ResendAsync(string token, CancellationToken cancellationToken = default) =>
+        ResendForJsonAsync(token, cancellationToken);
+
+    private Task<JsonElement> ResendForJsonAsync(string token, CancellationToken cancellationToken)
     {
         ArgumentNullException.ThrowIfNull(token);
         var signed = SignedCall.TryParse(Encoding.UTF8.GetBytes(token))
@@ -107,12 +136,12 @@ public sealed class SigningClient : IPbftClient
     IPbftClient IPbftClient.For(string service) =>
         service is GrainCall.Service or ILedger.ServiceName ? this : throw OnlyGrainCalls();
 
-    Task<BundleOutcome> IPbftClient.SubmitAsync(
+    Task<BundleAnswer> IPbftClient.SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => CallAsync(Decode(operations), isRead: false, cancellationToken);
 
-    Task<BundleOutcome> IPbftClient.QueryAsync(
+    Task<BundleAnswer> IPbftClient.QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => CallAsync(Decode(operations), isRead: true, cancellationToken);
@@ -140,7 +169,7 @@ public sealed class SigningClient : IPbftClient
             ? call
             : throw OnlyGrainCalls();
 
-    private async Task<BundleOutcome> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)
+    private async Task<BundleAnswer> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)
     {
         isRead |= call.Grain.Length == 0;
         var claims = new CallClaims(
@@ -159,7 +188,7 @@ public sealed class SigningClient : IPbftClient
         return token.Length <= SignedCall.MaxBytes
             ? await SendAsync(token, claims, cancellationToken)
             : throw new ArgumentException(
-                $"The signed call takes {token.Length} bytes, and may take {SignedCall.MaxBytes}. Nothing was sent.",
+                $"The signed call is {token.Length} bytes long, and the limit is {SignedCall.MaxBytes}. Nothing was sent.",
                 nameof(call)
             );
     }
@@ -174,14 +203,14 @@ public sealed class SigningClient : IPbftClient
             when (failure is not OperationCanceledException || !cancellationToken.IsCancellationRequested)
         {
             throw new PbftConnectionException(
-                $"The relay has not given its id, so nothing was signed. {failure.Message}",
+                $"The relay did not report its id, so nothing was signed. {failure.Message}",
                 mayHaveExecuted: false,
                 failure
             );
         }
     }
 
-    private async Task<BundleOutcome> SendAsync(string token, CallClaims claims, CancellationToken cancellationToken)
+    private async Task<BundleAnswer> SendAsync(string token, CallClaims claims, CancellationToken cancellationToken)
     {
         var sending = _relay.SendAsync(token, cancellationToken); // only a tester throws here, if its replicas differ
         ReadOnlyMemory<byte> outcome;
@@ -200,7 +229,7 @@ public sealed class SigningClient : IPbftClient
             var cause =
                 failure is InvalidDataException
                     ? "The relay's receipt proves nothing."
-                    : "The relay reports of this attempt:";
+                    : "The relay reports about this attempt:";
             var advice =
                 claims.IsRead ? "A read changes nothing, so you can make it again."
                 : claims.Cluster != $"{_relay.Cluster}"
@@ -221,9 +250,9 @@ public sealed class SigningClient : IPbftClient
             _receipts.Set(receipt.Index, receipt);
         return new(
             [SignedOutcome.ToResult(outcome, claims.Id) with { LedgerIndex = receipt?.Index }],
-            View: default,
+            view: default,
             receipt?.Leaf.Sequence ?? default,
-            Replicas: default
+            replicas: default
         );
     }
 }

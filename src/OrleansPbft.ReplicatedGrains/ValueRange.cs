@@ -11,29 +11,26 @@ namespace OrleansPbft;
 /// <example>
 /// For values of the type <c>(string Colour, int Size)</c>:
 /// <code>
-/// ValueRange.Of("red", 5);
+/// ValueRange.Of(("red", 5));
 /// ValueRange.Of("red").From(5).Before(10).Descending();
 /// ValueRange.All.StartingWith("dark ");
 /// </code>
 /// </example>
 public sealed class ValueRange
 {
-    private ValueRange(RangeQuery query) => Query = query;
+    internal ValueRange(RangeQuery query) => Query = query;
 
     /// <summary>All values, in ascending order.</summary>
     public static ValueRange All { get; } = new(RangeQuery.All);
 
     internal RangeQuery Query { get; }
 
-    /// <summary>Selects the values that begin with these parts.</summary>
-    /// <param name="parts">A whole value, or its leading parts.</param>
+    /// <summary>Selects the values that equal a value, or that begin with it.</summary>
+    /// <param name="value">A whole value or its first part. For several leading parts, pass a tuple.</param>
     /// <returns>A range in ascending order.</returns>
     /// <exception cref="ArgumentException">A part is null, or its type has no stored order.</exception>
-    public static ValueRange Of(params object[] parts)
-    {
-        ArgumentNullException.ThrowIfNull(parts);
-        return new(new([.. parts.SelectMany(KeyLayout.Format)]));
-    }
+    public static ValueRange Of<T>(T value)
+        where T : notnull => new(new([.. KeyLayout.Format(value)]));
 
     /// <summary>Requires that the next part, which must be a string, begins with a text.</summary>
     /// <returns>A new range.</returns>
@@ -43,11 +40,13 @@ public sealed class ValueRange
     /// <summary>Sets the inclusive lower bound of the next part.</summary>
     /// <returns>A new range.</returns>
     /// <exception cref="ArgumentException">The bound is null, has several parts, or has no stored order.</exception>
-    public ValueRange From(object bound) => new(Query with { From = FormatOne(bound) });
+    public ValueRange From<T>(T bound)
+        where T : notnull => new(Query with { From = FormatOne(bound) });
 
     /// <summary>Sets the exclusive upper bound of the next part.</summary>
     /// <inheritdoc cref="From"/>
-    public ValueRange Before(object bound) => new(Query with { Before = FormatOne(bound) });
+    public ValueRange Before<T>(T bound)
+        where T : notnull => new(Query with { Before = FormatOne(bound) });
 
     /// <summary>Selects the same values, beginning with the largest.</summary>
     /// <returns>A new range.</returns>
@@ -57,7 +56,7 @@ public sealed class ValueRange
         KeyLayout.Format(bound) is [var part]
             ? part
             : throw new ArgumentException(
-                "A bound is one part. Pass the parts before it to ValueRange.Of.",
+                "A bound must be a single part. Pass the parts before it to ValueRange.Of.",
                 nameof(bound)
             );
 }

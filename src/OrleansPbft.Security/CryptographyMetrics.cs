@@ -3,7 +3,7 @@ using System.Diagnostics.Metrics;
 
 namespace OrleansPbft.Security;
 
-/// <summary>The metrics of all cryptography in a process. Nothing is measured while nobody listens.</summary>
+/// <summary>The metrics of all cryptography in a process. Nothing is measured without a listener.</summary>
 internal static class CryptographyMetrics
 {
     // One MAC in this many is measured, because measuring takes about a tenth of the time of a MAC.

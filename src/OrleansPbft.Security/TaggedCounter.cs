@@ -39,7 +39,7 @@ internal sealed class TaggedCounter
     }
 
     /// <summary>Declares a series for each value of a tag, which follows the tag <paramref name="first"/> if that is given.</summary>
-    /// <param name="values">Often the names of an enum. "None" is no event, and gets no series.</param>
+    /// <param name="values">Often the names of an enum. "None" is not an event, and has no series.</param>
     public TaggedCounter Declare(string tag, IEnumerable<string> values, Tag first = default)
     {
         foreach (var value in values.Where(static value => value != "None"))

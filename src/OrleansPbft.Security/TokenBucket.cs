@@ -1,7 +1,7 @@
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// The rate limiter: it allows <paramref name="burst"/> events at once, and <paramref name="perSecond"/> in the long
+/// A rate limiter that allows <paramref name="burst"/> events at once, and <paramref name="perSecond"/> in the long
 /// run. Thread-safe.
 /// </summary>
 /// <remarks>

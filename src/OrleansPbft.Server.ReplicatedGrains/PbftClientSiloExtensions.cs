@@ -13,16 +13,16 @@ namespace Orleans.Hosting;
 
 /// <summary>Lets any number of silos use the replicas.</summary>
 /// <remarks>
-/// All silos of an application sign with one key, so a call id holds at each of them. Their grains call replicated
+/// All silos of an application sign with one key, so a call id is valid at all of them. Their grains call replicated
 /// grains through <see cref="IGrainFactory"/>, and can inject an <see cref="IPbftClient"/>. The silo accepts a result
-/// when f + 1 replicas agree on it. The host also gets a <see cref="PbftClient"/> and the health check
+/// when f + 1 replicas agree on it. The methods also register a <see cref="PbftClient"/> and the health check
 /// <c>pbft-client</c>.
 /// </remarks>
 public static class PbftClientSiloExtensions
 {
     /// <summary>
-    /// Makes a silo a client of the replicas. If those are in the silo's own Orleans cluster, call this on every silo,
-    /// with <see cref="PbftClientOptionsExtensions.UseOrleans"/>, and after any <c>AddPbftReplica</c>.
+    /// Makes a silo a client of the replicas. If they run in the silo's own Orleans cluster, call this on every silo,
+    /// with <see cref="PbftClientOptionsExtensions.UseOrleans"/>, and after any <c>AddPbftOrleansClusterMember</c>.
     /// </summary>
     /// <remarks>
     /// Invalid options or files fail the host's start with the exceptions of <see cref="PbftClient.ConnectAsync"/>.
@@ -41,7 +41,7 @@ public static class PbftClientSiloExtensions
     public static ISiloBuilder AddPbftClient(this ISiloBuilder builder, Action<PbftClientOptions>? configure = null)
     {
         var replicas = builder.FindRegistered<ClusterKind>();
-        if (replicas is { Method: not nameof(PbftSiloBuilderExtensions.AddPbftReplica) })
+        if (replicas is { Method: not nameof(PbftSiloBuilderExtensions.AddPbftOrleansClusterMember) })
             throw new InvalidOperationException(
                 $"AddPbftClient cannot follow {replicas.Method}. Such a silo is alone in its Orleans cluster, and its grains can inject an IPbftClient without that line."
             );

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>All that the server asks of the assembly that hosts replicated grains (ADR 0057).</summary>
+/// <summary>The server's interface to the assembly that hosts replicated grains (ADR 0057).</summary>
 internal interface IGrainsModule
 {
     /// <summary>
@@ -15,7 +15,7 @@ internal interface IGrainsModule
             ? (IGrainsModule?)Activator.CreateInstance(module)
             : null;
 
-    /// <summary>The most heap that the grains' decoded states and their running call take.</summary>
+    /// <summary>The most heap that the grains' decoded states and their running call use.</summary>
     long HeapBytes { get; }
 
     /// <summary>Adds to the container of a silo that has replicas.</summary>

@@ -31,7 +31,7 @@ internal static partial class Log
     [LoggerMessage(
         1411,
         LogLevel.Warning,
-        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, the operator has ended it, or an earlier answer was taken"
+        "The request {Request} {Id} of the outbox was handled, but no longer waited. It has expired, the operator has ended it, or an earlier answer was accepted"
     )]
     public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
 
@@ -219,7 +219,7 @@ internal static partial class Log
     [LoggerMessage(
         1023,
         LogLevel.Error,
-        "The replica grain {GrainKey} does not run, so its replica stands still. The silo keeps trying to start it"
+        "The replica grain {GrainKey} does not run, so its replica makes no progress. The silo keeps trying to start it"
     )]
     public static partial void ReplicaGrainFailed(this ILogger log, long grainKey, Exception failure);
 

@@ -9,6 +9,7 @@ internal interface IGrainImport
 
     long Clients { get; }
 
+    /// <summary>How many events and call ids were not imported.</summary>
     long LeftOut { get; }
 
     HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
@@ -22,7 +23,7 @@ internal interface IGrainImport
 
     void Check(Row entry);
 
-    /// <summary>Returns a sentence for each member that the checked lines lack.</summary>
+    /// <summary>Returns a sentence for each field that the imported values lack.</summary>
     string[] DescribeMissing();
 
     /// <summary>Lists what the classes remove of the checked lines.</summary>

@@ -34,8 +34,7 @@ internal static class ServiceJson
     {
         try
         {
-            return JsonSerializer.Deserialize<T>(operation, Options)
-                ?? throw new OperationRejectedException("The operation is null.");
+            return JsonSerializer.Deserialize<T>(operation, Options) ?? throw BuiltInError.Reject("operation-null");
         }
         catch (Exception problem) when (problem is JsonException or NotSupportedException)
         {
@@ -44,10 +43,7 @@ internal static class ServiceJson
     }
 
     /// <summary>Replaces a parser's exception, whose message may differ between the replicas' runtimes.</summary>
-    public static OperationRejectedException Malformed() =>
-        new(
-            "The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first."
-        );
+    public static OperationRejectedException Malformed() => BuiltInError.Reject("json-malformed");
 
     private static JsonSerializerOptions CreateOptions()
     {

@@ -135,7 +135,7 @@ internal sealed class MemberDirectory : IDisposable
             : FileLock.TryAcquire(System.IO.Path.Combine(storage.Name, FileNames.Lock), FileAccess.Read)
                 ?? throw new JournalInUseException(storage.Name, JournalDirectory.ReadOwner(storage));
 
-    /// <summary>Makes the directory of a new member.</summary>
+    /// <summary>Creates the directory of a new member.</summary>
     public static void Create(IJournalStorage storage, KeyPair votingKey)
     {
         new BootstrapMarker(storage).Create();
@@ -175,7 +175,7 @@ internal sealed class MemberDirectory : IDisposable
     /// Copies the initial state of a cluster that was founded from a backup file or from old journals into the
     /// database. Returns null if that state is not available.
     /// </param>
-    /// <param name="createKey">Makes a voting key; a random one by default.</param>
+    /// <param name="createKey">Creates a voting key; a random one by default.</param>
     /// <exception cref="JournalLostException">The voting key or its journal is missing.</exception>
     /// <exception cref="JournalException">
     /// The directory is in use or damaged, or belongs to another cluster or a newer release.
@@ -204,7 +204,7 @@ internal sealed class MemberDirectory : IDisposable
             if (own is not null && own.Id != known.Id)
             {
                 throw new JournalMismatchException(
-                    $"The journal in {storage.Name} is of cluster {own.Id}, and this is cluster {known.Id}. A new cluster needs new folders. Nothing was changed."
+                    $"The journal in {storage.Name} belongs to cluster {own.Id}, but this is cluster {known.Id}. A new cluster needs new folders. Nothing was changed."
                 );
             }
 
@@ -259,9 +259,9 @@ internal sealed class MemberDirectory : IDisposable
     /// be closed.
     /// </summary>
     /// <param name="state">
-    /// The state with which the current epoch has ended; null if the replica did not get there.
+    /// The state with which the current epoch has ended; null if the replica did not reach that state.
     /// </param>
-    /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
+    /// <exception cref="JournalException">There is no disk space, or the disk has failed.</exception>
     public void Advance(ClusterFile cluster, StateSnapshot? state)
     {
         Invariant.RequireEqual(cluster.Id, Cluster.Id, "a member stays in its cluster");
@@ -323,7 +323,7 @@ internal sealed class MemberDirectory : IDisposable
             );
         }
 
-        // This rename commits the epoch change. Afterwards the journal may get votes, and must never be recreated.
+        // This rename commits the epoch change. Afterwards the journal may contain votes, and must never be recreated.
         _storage.Rename(NextClusterFile, ConfigFolder.Cluster);
         _storage.FlushDirectory();
         Cluster = cluster;
@@ -352,7 +352,7 @@ internal sealed class MemberDirectory : IDisposable
             { } owner
         )
             throw new JournalMismatchException(
-                $"The journal in {_storage.Name} is of {owner.Name}, and this is {Name}. Nothing was changed."
+                $"The journal in {_storage.Name} belongs to {owner.Name}, but this is {Name}. Nothing was changed."
             );
     }
 
@@ -430,7 +430,7 @@ internal sealed class MemberDirectory : IDisposable
         }
         catch (System.Security.Cryptography.CryptographicException)
         {
-            throw new JournalDamagedException($"{_storage.Name}/{file}", 0, "it has no key");
+            throw new JournalDamagedException($"{_storage.Name}/{file}", 0, "the file contains no key");
         }
     }
 }

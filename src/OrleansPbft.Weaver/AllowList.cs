@@ -4,8 +4,8 @@ using System.IO.Enumeration;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// Reads and searches AllowList.txt, which says which members of .NET and Orleans grains may use, and at what cost. The
-/// head of that file explains its syntax.
+/// Reads and searches AllowList.txt, which defines which members of .NET and Orleans grains may use, and at what cost.
+/// The head of that file explains its syntax.
 /// </summary>
 internal static class AllowList
 {

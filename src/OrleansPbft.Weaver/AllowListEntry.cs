@@ -18,7 +18,7 @@ internal sealed class AllowListEntry(IReadOnlyList<string> types, string[] words
     [.. words.Where(static word => !IsRule(word)).Select(static word => new AllowListTerm(word))];
 
     /// <summary>
-    /// The id of the error or warning that a use of the members gets, such as "PBFT001"; null for none.
+    /// The id of the error or warning that a use of the members causes, such as "PBFT001"; null for none.
     /// </summary>
     public string? Rule { get; } = words.FirstOrDefault(IsRule);
 

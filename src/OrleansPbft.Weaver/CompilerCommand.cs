@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The call of the C# compiler that has made a project's assembly.</summary>
+/// <summary>The invocation of the C# compiler that produced a project's assembly.</summary>
 /// <param name="compiler">The path of csc.dll.</param>
 /// <param name="argumentsFile">The file with one argument in each line. Paths are relative to the current directory.</param>
 internal sealed class CompilerCommand(string compiler, string argumentsFile)

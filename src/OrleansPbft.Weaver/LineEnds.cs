@@ -6,7 +6,7 @@ using ModuleDefinition = Mono.Cecil.ModuleDefinition;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>Makes sources whose lines end with CRLF give the same code as sources whose lines end with LF.</summary>
+/// <summary>Makes sources with CRLF line ends compile to the same code as sources with LF.</summary>
 /// <remarks>
 /// The compiler copies a file's line ends into literals of several lines, and into the text that a parameter with
 /// <c>[CallerArgumentExpression]</c> gets. In the compiled code, those cannot be told from an escaped "\r\n", which must

@@ -2,7 +2,7 @@ using OrleansPbft.Weaver;
 
 if (args is not [var optionsFile])
 {
-    Console.Error.WriteLine("Give the file of options that OrleansPbft.Weaver.targets writes.");
+    Console.Error.WriteLine("Pass the options file that OrleansPbft.Weaver.targets writes.");
     return 2;
 }
 

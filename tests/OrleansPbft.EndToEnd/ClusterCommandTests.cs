@@ -83,7 +83,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             $"{Pbft} keys member --name erin --out {Folder}/erin --address 127.0.0.1:{_first.Port + 4} --http-port {_first.HttpPort + 4} --cluster {Folder}/cluster.json"
         );
         Assert.Contains(
-            "erin: This silo runs no replica in epoch 0. erin is no member yet.",
+            "erin: This silo runs no replica in epoch 0. erin is not a member yet.",
             await RunAsync($"{Pbft} cluster start {Folder} --member erin"),
             StringComparison.Ordinal
         );

@@ -221,10 +221,10 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
         await OpenAsync((_bob, 30));
 
         _grains.Time += TimeSpan.FromDays(7);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
         Assert.Equal(Phase.Closed, (await _bob.Sale.Show())!.Outcome.Phase);
         _grains.Time += TimeSpan.FromDays(1);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         await _ada.Asset("lamp").Give(_ada.Name);
     }
@@ -322,7 +322,7 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     private static async Task RefusedAsync(Task call, string reason) =>
         Assert.Contains(reason, (await Assert.ThrowsAnyAsync<Exception>(() => call)).Message, StringComparison.Ordinal);
 
-    private User Enroll(string name, params string[] roles) => new(name, _grains.EnrollUser(name, roles));
+    private User Enroll(string name, params string[] roles) => new(name, _grains.EnrollSigningUser(name, roles));
 
     private async Task OpenAccountsAsync(params User[] holders)
     {
@@ -344,7 +344,7 @@ public sealed class ConsortiumGrainTests : IAsyncLifetime
     private void PassDeadline()
     {
         _grains.Time += TimeSpan.FromSeconds(61);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
     }
 
     private sealed record User(string Name, SigningClient Client)

@@ -122,7 +122,7 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
         await using var silo = fixture.Federation.BeginAnother(3, $"--Pbft:JournalDirectory={journal.Folder}");
 
         Assert.Equal(1, await silo.ExitAsync());
-        Assert.Contains("is of replica-2, and this is replica-3", silo.Errors, StringComparison.Ordinal);
+        Assert.Contains("belongs to replica-2, but this is replica-3", silo.Errors, StringComparison.Ordinal);
     }
 
     [Fact]

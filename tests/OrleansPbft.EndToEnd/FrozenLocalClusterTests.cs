@@ -82,7 +82,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
     {
         await using var silo = await SiloProcess.StartAsync($"--Pbft:JournalDirectory={_data}");
         await using var client = await PbftClient.ConnectAsync(
-            new() { Endpoint = $"{silo.Address}", RequestTimeout = SafetyNet.Limit }
+            new() { Endpoints = [new($"{silo.Address}")], RequestTimeout = SafetyNet.Limit }
         );
         var answer = await new KeyValueClient(client).IncrementAsync("starts");
         if (savesState)

@@ -342,7 +342,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
     {
         var cluster = await ClusterInfo.FetchAsync(Silo.Address, Cancelled);
 
-        Assert.Equal(4, cluster.Cluster.Replicas);
+        Assert.Equal(4, cluster.Size.Replicas);
         Assert.Equal(["KeyValueStore"], cluster.Services);
         Assert.Equal(
             (await Silo.SendAsync(HttpMethod.Get, "/v1/status")).Body.GetProperty("clusterId").GetString(),

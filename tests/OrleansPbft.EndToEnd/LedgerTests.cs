@@ -114,7 +114,7 @@ public sealed class LedgerTests
         );
         await AskAsync("ledger", "audit", cluster.PathOf("new-audit"));
         var foreign = await Federation.RunAsync("ledger", "verify", cluster.PathOf("Bolt"), "--cluster", recovered);
-        Assert.Contains("It is from the log", foreign.Output, StringComparison.Ordinal);
+        Assert.Contains("The receipt is from the log", foreign.Output, StringComparison.Ordinal);
 
         async Task<JsonElement> AskAsync(params string[] arguments) =>
             JsonOf(await cluster.AskAsync([.. arguments, "--json"]));

@@ -25,7 +25,7 @@ public sealed class LostDiskTests(ITestOutputHelper output)
         Assert.Equal(0, (await federation.AskAsync("put", "deed", "mine")).ExitCode);
         var (folder, empty) = (federation.PathOf("replica-2"), federation.PathOf("not-mounted"));
         string[] declare = ["--config", folder, "members", "declare-lost", "--journal", empty];
-        Assert.Contains("is running, so it has its journal", (await Federation.RunAsync(declare)).Output);
+        Assert.Contains("is running, so its journal is not lost", (await Federation.RunAsync(declare)).Output);
         await federation.KillAsync(2);
 
         await using (var mistaken = federation.BeginAnother(2, $"--Pbft:JournalDirectory={empty}"))

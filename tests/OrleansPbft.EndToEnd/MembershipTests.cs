@@ -65,7 +65,7 @@ public sealed class MembershipTests(ITestOutputHelper output) : IDisposable
         await using (var early = silos.BeginAnother(4))
         {
             Assert.Equal(1, await early.ExitAsync());
-            Assert.Contains("replica-4 is no member yet", early.Errors, StringComparison.Ordinal);
+            Assert.Contains("replica-4 is not a member yet", early.Errors, StringComparison.Ordinal);
         }
 
         await silos.DecideAsync([0, 1, 2], "members", "rotate", "identity");

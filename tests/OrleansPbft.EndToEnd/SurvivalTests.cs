@@ -104,7 +104,7 @@ public sealed class SurvivalTests : IDisposable
             var together = await Task.WhenAll(
                 Enumerable.Range(0, 3).Select(_ => store.IncrementAsync(Key(number), 1, Cancelled))
             );
-            Assert.All(together, static answer => Assert.Equal(KeyValueOutcome.Written, answer.Result.Outcome));
+            Assert.All(together, static answer => Assert.Equal(KeyValueStatus.Written, answer.Result.Status));
 
             // The three increments may execute in any order. Each executes once, so the highest result equals the total
             // number of increments.

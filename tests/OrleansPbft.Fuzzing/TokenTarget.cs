@@ -37,7 +37,7 @@ internal sealed class TokenTarget : ITarget
             return false;
         _ = DateTimeOffset.FromUnixTimeSeconds(signed.Claims.Expiry);
         _ = GrainCall.Decode(signed.Call.Encode());
-        _ = new LedgerCall(GrainCall.Service, token, Result: default).OperationText;
+        _ = new LedgerCall(GrainCall.Service, token, result: default).OperationText;
         return true;
     }
 

@@ -18,8 +18,8 @@ internal sealed class Projector(string path, Gate gate, Action<string> log) : Db
     public async Task StartAsync(int version, Func<PbftClient> connect)
     {
         var builder = ShopSilo.CreateBuilder("projector", log);
+        builder.Services.AddTransient<IPbftClient>(_ => connect().For(PbftServices.Grains)); // the host must not dispose of it
         builder.Services.AddPbftProjection<Reports>(
-            _ => Task.FromResult(connect()),
             projection => Map(projection, version),
             options => options.UseSqlite($"Data Source={path};Pooling=False").AddInterceptors(this)
         );

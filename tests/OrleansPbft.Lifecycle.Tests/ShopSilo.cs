@@ -62,7 +62,7 @@ internal sealed class ShopSilo(IHost host) : IAsyncDisposable
         var started = await TestHost.StartSiloAsync(silo =>
         {
             silo.ConfigureLogging(logging => AddLog(logging, $"{Path.GetFileName(folder)}", log));
-            silo.UseOneProcess();
+            silo.UseSingleSiloClustering();
             if (folder is null)
                 silo.AddPbftLocalCluster();
             else

@@ -442,7 +442,7 @@ public sealed class CallCostTests
         public long ByBalance => Balance;
     }
 
-    public sealed class CostedBranch([FromKeyedServices("history")] IDurableList<Posting> history)
+    public sealed class CostedBranch([FromKeyedServices("history")] IReplicatedList<Posting> history)
         : ReplicatedGrain,
             ICostedBranch
     {

@@ -258,7 +258,7 @@ public sealed class CallIdTests
     public async Task A_key_cannot_run_one_id_both_signed_and_directly()
     {
         var tester = new ReplicatedGrainTester(typeof(TicketDispenser));
-        var user = tester.EnrollUser("ada@bank");
+        var user = tester.EnrollSigningUser("ada@bank");
         tester.Client = user.Id;
 
         foreach (

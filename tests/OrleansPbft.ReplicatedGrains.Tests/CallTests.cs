@@ -106,7 +106,7 @@ public sealed class CallTests
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Deposit","args":{"cents":1,"cents":2}}""",
-        "The method is Deposit(Int64 cents): Int64, and cents is there twice."
+        "The method is Deposit(Int64 cents): Int64, and cents is specified twice."
     )]
     [InlineData(
         """{"grain":"Account","key":"a","call":"Rename","args":[{"name":"x","name":"y"}]}""",

@@ -63,7 +63,7 @@ public sealed class CallerTests
         await Own.Tell("other");
 
         await RevokeAsync(revoked);
-        _server.RunReminders();
+        _server.RunScheduledWork();
 
         Assert.Equal([$"{expected} from {AdaName}"], await Other.Seen());
     }
@@ -75,7 +75,7 @@ public sealed class CallerTests
 
         _server.SignInAs("web");
         _server.SignInAs("poller", "admin");
-        _server.RunReminders();
+        _server.RunScheduledWork();
 
         Assert.Equal(["web by web [] from other"], await Other.Seen());
     }
@@ -89,7 +89,7 @@ public sealed class CallerTests
 
         Assert.Contains(
             "the role teller",
-            Assert.Throws<PbftOperationException>(_server.RunReminders).Message,
+            Assert.Throws<PbftOperationException>(_server.RunScheduledWork).Message,
             StringComparison.Ordinal
         );
         Assert.Equal([AsAda], await _server.GetGrain<ICallerEchoGrain>(AdaName).Seen());
@@ -158,7 +158,7 @@ public sealed class CallerTests
         await Other.Refollow(AdaName); // the server itself may not read this stream
 
         await Own.Announce();
-        _server.RunReminders();
+        _server.RunScheduledWork();
 
         Assert.Equal([$"{AsNobody} from {AdaName}"], await Other.Seen());
     }
@@ -177,7 +177,7 @@ public sealed class CallerTests
 
         await RevokeAsync(revoked);
 
-        var refusal = Assert.Throws<PbftOperationException>(_server.RunReminders);
+        var refusal = Assert.Throws<PbftOperationException>(_server.RunScheduledWork);
         Assert.Contains("[AllowSubscribers(typeof(ICallerEchoGrain))]", refusal.Message, StringComparison.Ordinal);
         Assert.Equal([$"error for {AsNobody}"], await Other.Seen());
     }
@@ -189,7 +189,7 @@ public sealed class CallerTests
         await subscriber.Follow(AdaName);
 
         await Own.Announce();
-        _server.RunReminders();
+        _server.RunScheduledWork();
 
         Assert.Equal(1, await subscriber.Items());
     }
@@ -271,8 +271,8 @@ public sealed class CallerTests
         await (
             what switch
             {
-                "role" => _server.AllowUsersAsync(web, Grant with { Roles = [] }, Cancelled),
-                "domain" => _server.AllowUsersAsync(web, Grant with { Domain = "shop" }, Cancelled),
+                "role" => _server.AllowUsersAsync(web, new(Grant.Domain, []), Cancelled),
+                "domain" => _server.AllowUsersAsync(web, new("shop", Grant.Roles), Cancelled),
                 "grant" => _server.AllowUsersAsync(web, null, Cancelled),
                 "server" => _server.RemoveRolesAsync(web, Cancelled),
                 _ => Task.CompletedTask,

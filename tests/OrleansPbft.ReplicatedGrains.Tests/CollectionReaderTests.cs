@@ -80,7 +80,7 @@ public sealed class CollectionReaderTests
 
         Assert.Equal(12, pages[..^2].Sum(static page => page.Entries.Count));
         Assert.Contains(
-            "more than 102400 bytes",
+            "larger than 102400 bytes",
             Assert.Throws<InvalidOperationException>(() => pages[^2].Entries).Message,
             StringComparison.Ordinal
         );
@@ -225,9 +225,9 @@ public sealed class CollectionReaderTests
 
     [AllowRead(GrainData.State, OwnerOnly = true)]
     public sealed class CoinBox(
-        [FromKeyedServices("coins")] IDurableDictionary<(string Holder, long Id), Coin> coins,
-        [FromKeyedServices("names")] IDurableSet<string> names,
-        [FromKeyedServices("notes")] IDurableQueue<string> notes
+        [FromKeyedServices("coins")] IReplicatedDictionary<(string Holder, long Id), Coin> coins,
+        [FromKeyedServices("names")] IReplicatedSet<string> names,
+        [FromKeyedServices("notes")] IReplicatedQueue<string> notes
     ) : ReplicatedGrain, ICoinBox
     {
         public static ValueRange Turn(ValueRange range, bool isDescending) => isDescending ? range.Descending() : range;

@@ -186,8 +186,8 @@ public sealed class Stock
 
 [AllowRead(GrainData.Keys)]
 public sealed class CollectionGrain(
-    [FromKeyedServices("stock")] IDurableDictionary<int, Stock> stock,
-    [FromKeyedServices("log")] IDurableList<int> log
+    [FromKeyedServices("stock")] IReplicatedDictionary<int, Stock> stock,
+    [FromKeyedServices("log")] IReplicatedList<int> log
 ) : ReplicatedGrain, ICollectionGrain, IRemindable
 {
     public Task Fill(int from, int count)

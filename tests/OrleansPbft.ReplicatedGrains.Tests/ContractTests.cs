@@ -80,7 +80,7 @@ public sealed class ContractTests
             "IInvalidGrain.Count returns IAsyncEnumerable<Int32>. Return pages, or call Publish.",
             "IInvalidGrain.Echo is generic",
             "IInvalidGrain.Guarded has [Authorize], with a policy",
-            "InvalidGrain.state needs a name under which it is stored",
+            "InvalidGrain.state needs a storage name",
             "InvalidGrain.prices has keys of the type Double",
         ];
         Assert.Equal(expected, problems, static (start, problem) =>
@@ -169,7 +169,7 @@ public sealed class ContractTests
     [Trusted]
     public sealed class InvalidGrain(
         IPersistentState<int> state,
-        [FromKeyedServices("prices")] IDurableDictionary<double, int> prices
+        [FromKeyedServices("prices")] IReplicatedDictionary<double, int> prices
     ) : ReplicatedGrain, IInvalidGrain
     {
         public IAsyncEnumerable<int> Count() => prices.Values.ToAsyncEnumerable();

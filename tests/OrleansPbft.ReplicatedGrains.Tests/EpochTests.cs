@@ -118,7 +118,7 @@ public sealed class EpochTests : IAsyncDisposable
     {
         Assert.True(_starting.TryDequeue(out var start));
         HostTests.AddGrain(
-            silo.AddPbftReplica(FolderOf(start.Member)),
+            silo.AddPbftOrleansClusterMember(FolderOf(start.Member)),
             start.IsUpgraded ? typeof(UpgradedGrain) : typeof(CounterGrain)
         );
         silo.Services.AddSingleton<UpgradedService>().AddSingleton<ILoggerProvider>(_logs[start.Member]);

@@ -140,7 +140,7 @@ public sealed class EventLogTests
     [InlineData("<é\0😀'&`+>")]
     public void An_event_takes_no_more_of_a_page_than_its_bound(string text)
     {
-        var position = new EventPosition(long.MaxValue, int.MaxValue, int.MaxValue);
+        var position = new EventPosition(new(long.MaxValue), int.MaxValue, int.MaxValue);
         var data = StoredForm.FromJson(ServiceJson.Encode(new Dictionary<string, string> { [$"#0:{text}"] = text }));
         var document = new StoredEvent(position, Time: 1, text, text, new(data), text)
         {
@@ -189,7 +189,7 @@ public sealed class EventLogTests
 
     private EventPosition Publish(string key, HashSet<string>? topics = null)
     {
-        var position = new EventPosition(_published.Count + 1, 0, 0);
+        var position = new EventPosition(new(_published.Count + 1), 0, 0);
         Log.Append(new(position, default, key, "Emitted", Payload.Null), topics ?? []);
         _published.Add((key, position));
         return position;

@@ -75,7 +75,7 @@ public sealed class EventTests
             Assert.True(log.Read("a", foreign).IsForeign);
             Assert.False(log.Accepts(foreign));
             Assert.Equal(later, log.Read("a", survivor).Events.Count);
-            Assert.Equal(foreign.Sequence + later, EmitIn(restored).Sequence);
+            Assert.Equal(foreign.Sequence.Plus(later), EmitIn(restored).Sequence);
         }
 
         static EventPosition EmitIn(ExecutedGrains grains)
@@ -110,7 +110,7 @@ public sealed class EventTests
 
                 Assert.NotEqual(lost, (await NextAsync(survivor)).Position);
                 var refusal = await Assert.ThrowsAsync<PbftEventsExpiredException>(() => NextAsync(lost));
-                Assert.Contains("another history", refusal.Message, StringComparison.Ordinal);
+                Assert.Contains("another cluster", refusal.Message, StringComparison.Ordinal);
 
                 Task<GrainEvent> NextAsync(EventPosition after) =>
                     client.WatchAsync<IEventGrain>("a", after, Cancelled).FirstAsync(Cancelled).InTime();
@@ -138,7 +138,7 @@ public sealed class EventTests
     [Fact]
     public async Task An_event_that_no_page_could_hold_is_refused() =>
         Assert.StartsWith(
-            "The event Emitted takes",
+            "The event Emitted is",
             (await Assert.ThrowsAsync<PbftOperationException>(() => GrainOf("a").Emit(1, 20_000))).Message,
             StringComparison.Ordinal
         );
@@ -147,7 +147,7 @@ public sealed class EventTests
 
     private async Task<List<GrainEvent>> TakeAsync(int count, string? key = null, EventPosition? after = null) =>
         await _grains
-            .WatchAsync<IEventGrain>(key, after, Cancelled)
+            .WatchAsync<IEventGrain>(key is null ? (GrainKey?)null : key, after, Cancelled)
             .Take(count)
             .ToListAsync(Cancelled)
             .AsTask()

@@ -112,7 +112,7 @@ public sealed class EverydayTests : IClassFixture<EverydayTests.TwoProcesses>
     [InlineData("assert", "", "An assertion has failed. The text is empty.")]
     [InlineData("squares", "", "so it was stopped", Traits = ["Category", "Nightly"])]
     [InlineData("shared lists", "", "so it was stopped", Traits = ["Category", "Nightly"])]
-    [InlineData("sorted json", "{}", "another order on other machines")]
+    [InlineData("sorted json", "{}", "ordered differently on other machines")]
     public async Task Unsafe_code_fails_the_call_with_the_reason(string what, string text, string reason) =>
         Assert.Contains(
             reason,

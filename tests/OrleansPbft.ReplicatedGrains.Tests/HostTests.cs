@@ -235,7 +235,7 @@ public sealed class HostTests
             silo.ConfigureLogging(static logging => logging.SetMinimumLevel(LogLevel.Warning).AddConsole());
             if (hold is not null)
                 silo.Services.AddSingleton(hold);
-            AddGrain(silo.UseOneProcess().AddPbftLocalCluster(Configure), grain);
+            AddGrain(silo.UseSingleSiloClustering().AddPbftLocalCluster(Configure), grain);
             add?.Invoke(silo);
         });
 

@@ -85,7 +85,7 @@ public sealed partial class HttpCallerTests
         await AnswerAsync($"{Note}&id=a", BadRequest);
         await AnswerAsync($"{Note}&receipt=true&Receipt=false", BadRequest);
         await AnswerAsync(Note, BadRequest, ("If-Match", "\"1\""));
-        Assert.Contains("is there 2 times", await SendLinesAsync(Note, $"{IdHeader}: a\r\n{IdHeader}: b"));
+        Assert.Contains("occurs 2 times", await SendLinesAsync(Note, $"{IdHeader}: a\r\n{IdHeader}: b"));
         Assert.Contains("Content-Range", await SendLinesAsync(Note, "Content-Range: bytes 0-1/4"));
         Assert.Empty(await SeenByAsync("refused"));
 
@@ -131,7 +131,7 @@ public sealed partial class HttpCallerTests
         // The query is checked in its order, so a later unknown parameter shows that a repetition has passed.
         foreach (var (name, type) in query)
             Assert.Contains(
-                type is "array" ? "'other'" : $"'{name}' is there 2 times",
+                type is "array" ? "'other'" : $"'{name}' occurs 2 times",
                 await DetailAsync($"{line}?{name}=1&{name}=2&other=1")
             );
 
@@ -149,7 +149,7 @@ public sealed partial class HttpCallerTests
 
         // A method without parameters takes an empty object, as all methods share one route.
         if (operation["requestBody"] is null && !headers.Contains(IdHeader))
-            Assert.Contains("takes no body", await DetailAsync($$"""{{line}} {"ifVersion":1}"""));
+            Assert.Contains("accepts no body", await DetailAsync($$"""{{line}} {"ifVersion":1}"""));
     }
 
     private async Task<string> DetailAsync(string line, params (string, string)[] headers)

@@ -87,7 +87,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         await silo.Web.AllowUsersAsync(silo.Id, users: null, Cancelled);
 
         await ExpectAsync(Who, user: null, OK, "silo by silo []");
-        await ExpectAsync(Who, Ada, Forbidden, "may call for no user");
+        await ExpectAsync(Who, Ada, Forbidden, "is not allowed to call on behalf of users");
         await silo.Web.AllowUsersAsync(silo.Id, Grant, Cancelled);
         await ExpectAsync(Who, Ada, OK, "ada@bank by silo [teller]");
         await ExpectAsync(Who, Eve, OK, "ève@bank by silo []");

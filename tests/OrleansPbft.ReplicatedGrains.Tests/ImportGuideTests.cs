@@ -26,7 +26,7 @@ public sealed class ImportGuideTests : IDisposable
 
         HashSet<Guid> ids = [];
         imported.SignInAs("clerk");
-        imported.RunReminders();
+        imported.RunScheduledWork();
         foreach (var key in keys)
         {
             var passbook = imported.GetGrain<IPassbook>(key);
@@ -40,7 +40,7 @@ public sealed class ImportGuideTests : IDisposable
 
         Assert.Contains("""{"$base64":"+/8="}""", imported.Export());
         imported.Time += Passbook.ReviewAfter;
-        imported.RunReminders();
+        imported.RunScheduledWork();
         foreach (var key in keys)
             Assert.Equal(1, (await imported.GetGrain<IPassbook>(key).GetRecord()).Reviews);
     }
@@ -111,7 +111,7 @@ public sealed class ImportGuideTests : IDisposable
 
         Assert.Contains("--allow-defaults", refusal.Message);
         Assert.Equal(missing, refusal.Message.Split('\n')[1..]);
-        Assert.Equal(missing.Select(static member => $"{member} It gets its default."), report[1..]);
+        Assert.Equal(missing.Select(static member => $"{member} It is set to its default."), report[1..]);
     }
 
     private static async Task<ReplicatedGrainTester> LoadAsync(string key, bool isForImport = false)
@@ -186,7 +186,7 @@ public sealed class ImportGuideTests : IDisposable
 
     [KeepHistory]
     [AllowRead(GrainData.History, OwnerOnly = true)]
-    public sealed class Passbook([FromKeyedServices("bookings")] IDurableList<long> bookings)
+    public sealed class Passbook([FromKeyedServices("bookings")] IReplicatedList<long> bookings)
         : ReplicatedGrain<PassbookState>,
             IPassbook,
             IRemindable

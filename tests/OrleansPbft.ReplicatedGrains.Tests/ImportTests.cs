@@ -57,7 +57,7 @@ public sealed class ImportTests : IDisposable
         grains.Import(Export(state));
         await grains.GetGrain<IProducerGrain>("jazz").Send("item");
         await grains.GetGrain<IProjectedGrain>("a").Put("tea", 2);
-        grains.RunReminders();
+        grains.RunScheduledWork();
         Assert.Equal(new() { ["rice"] = 1, ["tea"] = 2 }, await grains.GetGrain<IProjectedGrain>("a").List());
         Assert.Equal(
             (200_000, "item"),

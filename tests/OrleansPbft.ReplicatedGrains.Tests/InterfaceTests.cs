@@ -19,7 +19,7 @@ public sealed class InterfaceTests
         await grains.GetGrain<IMeter>("b").Tick();
         await meter.ResetLater();
 
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         Assert.Equal(0, await grains.GetGrain<IMeterDisplay>("b").Read());
     }

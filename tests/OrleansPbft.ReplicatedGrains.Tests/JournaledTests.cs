@@ -34,7 +34,7 @@ public sealed class JournaledTests
 
         await Assert.ThrowsAsync<InvalidOperationException>(() => Tab.Pay(6, catches: false));
         Assert.Contains(
-            "Let the exception pass",
+            "Let the exception propagate",
             (await Assert.ThrowsAsync<PbftOperationException>(() => Tab.Pay(6, catches: true))).Message
         );
         Assert.Contains(

@@ -155,10 +155,10 @@ public interface ILargeCollectionGrain : IReplicatedGrain, IGrainWithStringKey
 }
 
 public sealed class LargeCollectionGrain(
-    [FromKeyedServices("bins")] IDurableDictionary<Bin, int> bins,
-    [FromKeyedServices("log")] IDurableList<int> log,
-    [FromKeyedServices("queue")] IDurableQueue<int> queue,
-    [FromKeyedServices("set")] IDurableSet<int> set
+    [FromKeyedServices("bins")] IReplicatedDictionary<Bin, int> bins,
+    [FromKeyedServices("log")] IReplicatedList<int> log,
+    [FromKeyedServices("queue")] IReplicatedQueue<int> queue,
+    [FromKeyedServices("set")] IReplicatedSet<int> set
 ) : ReplicatedGrain, ILargeCollectionGrain
 {
     public Task Fill(int from, int count)

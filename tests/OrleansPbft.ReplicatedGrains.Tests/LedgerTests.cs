@@ -97,7 +97,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
     [Fact]
     public async Task A_web_server_that_is_only_a_client_relays_signed_calls()
     {
-        await using var app = CreateWebServer(services => services.AddSingleton(fixture.Web));
+        await using var app = CreateWebServer(services => services.AddSingleton<IPbftClient>(fixture.Web));
         app.MapPbftRelay("/relay");
         await app.StartAsync(Cancelled);
 
@@ -164,9 +164,14 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         var user = new SigningClient(key, fixture.Ann.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
         var deed = user.GetGrain<IDeed>($"signed at {domain}");
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(deed.Owner);
-        Assert.Contains($"403. The client {server} may relay no calls", unknown.Message);
+        Assert.Contains($"403. The client {server} may not relay calls", unknown.Message);
         await fixture.Auditor.SetRolesAsync(server, $"relay@{domain}", [], Cancelled);
-        await fixture.Auditor.EnrollUserAsync(user.CreateConsent($"ada@{domain}"), $"ada@{domain}", [], Cancelled);
+        await fixture.Auditor.EnrollSigningUserAsync(
+            user.CreateConsent($"ada@{domain}"),
+            $"ada@{domain}",
+            [],
+            Cancelled
+        );
 
         var owners = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => deed.Assign("ada")));
 
@@ -292,7 +297,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         var bare = await fixture.Auditor.GetHistoryProofAsync<IDeed>("tower", 1, HistoryParts.None, Cancelled);
 
         var proven = Receipt.Verify($"{full}", fixture.Bob.Cluster);
-        Assert.Equal($"{proven.Cluster}", Assert.Single(proven.History!.Entries).Cluster);
+        Assert.Equal(proven.Cluster, Assert.Single(proven.History!.Entries).Cluster);
         Assert.Contains(
             $"Assign, from Notary/proof, signed by {fixture.Ann.Id}",
             $"{proven}",
@@ -497,7 +502,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
     }
 
     [KeepHistory, AllowRead(GrainData.History), AllowRead(GrainData.State, Roles = "auditor")]
-    public sealed class Deed([FromKeyedServices("notes")] IDurableDictionary<int, string> notes)
+    public sealed class Deed([FromKeyedServices("notes")] IReplicatedDictionary<int, string> notes)
         : ReplicatedGrain<DeedState>,
             IDeed,
             IRemindable

@@ -38,7 +38,7 @@ public sealed class LimitTests
         nameof(IUnboundedGrain.AllocateOnStack),
         "The call took more than 1024 bytes on the stack at once, so it was stopped. Use an array."
     )]
-    [InlineData(nameof(IUnboundedGrain.CallItself), "Grains called each other 32 times deep.")]
+    [InlineData(nameof(IUnboundedGrain.CallItself), "Grains called each other 32 levels deep.")]
     [InlineData(
         nameof(IUnboundedGrain.WaitForOutside),
         "UnboundedGrain.WaitForOutside waits for something outside. A replicated grain may only wait for other replicated grains."

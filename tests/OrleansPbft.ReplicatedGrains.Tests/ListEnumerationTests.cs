@@ -22,7 +22,7 @@ public sealed class ListEnumerationTests
         Task RemoveEach(bool addsAgain);
     }
 
-    public sealed class ListRemover([FromKeyedServices("numbers")] IDurableList<int> numbers)
+    public sealed class ListRemover([FromKeyedServices("numbers")] IReplicatedList<int> numbers)
         : ReplicatedGrain,
             IListRemover
     {

@@ -26,7 +26,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
 
         var next = Start(old.Export(), typeof(Cashier<Deposit>), typeof(MovedDaybook));
         await next.GetGrain<ICashier>("a").Take(7);
-        next.RunReminders();
+        next.RunScheduledWork();
 
         Assert.Equal("deposit 5000;", await next.GetGrain<IDaybook>("a").Entries());
     }
@@ -40,7 +40,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
 
         var next = Start(MoveDeposit(old.Export()), typeof(Cashier<Credit>), typeof(CreditDaybook));
         next.CheckSchema(_file);
-        next.RunReminders();
+        next.RunScheduledWork();
 
         Assert.Equal("credit 5000;", await next.GetGrain<IDaybook>("a").Entries());
     }
@@ -51,7 +51,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
         var grains = new ReplicatedGrainTester(typeof(Cashier<Deposit>), typeof(TwinDaybook));
 
         await grains.GetGrain<ICashier>("a").Take(1);
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         Assert.Equal("deposit 1;", await grains.GetGrain<IDaybook>("a").Entries());
     }
@@ -80,7 +80,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
 
         Assert.Contains(
             "has retired the class Deposit",
-            Assert.Throws<PbftOperationException>(next.RunReminders).Message
+            Assert.Throws<PbftOperationException>(next.RunScheduledWork).Message
         );
         var subscription = await next.GetStreamProvider()
             .GetStream<Euros>("deposits", "a")
@@ -174,7 +174,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
     public async Task The_check_names_a_changed_subscriber_although_no_item_waits(Type book, string risk)
     {
         var old = await DepositAsync();
-        old.RunReminders();
+        old.RunScheduledWork();
 
         Assert.Contains(risk, Assert.Single(Preview(old, typeof(Cashier<Deposit>), book)));
         Assert.Empty(Preview(old, typeof(Cashier<Deposit>), typeof(Daybook)));
@@ -310,7 +310,7 @@ public sealed partial class MessageUpgradeTests : IDisposable
     {
         var restored = Start(TestReplica.Export(service.State), typeof(Payer));
         restored.Time = old.Time.AddMinutes(30);
-        restored.RunReminders();
+        restored.RunScheduledWork();
         return restored.GetGrain<IPayer>("a").Status();
     }
 }

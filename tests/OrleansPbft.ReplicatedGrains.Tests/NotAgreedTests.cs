@@ -205,7 +205,7 @@ public sealed class NotAgreedTests : LogbookRig
         await steady.NoteLater("call", "kept");
         Assert.Matches(
             "on Logbook/differing.NoteOneWay: ",
-            Assert.Throws<ReplicasDisagreeException>(tester.RunReminders).Message
+            Assert.Throws<ReplicasDisagreeException>(tester.RunScheduledWork).Message
         );
 
         Assert.Equal(("", "kept"), (await differing.Read(), await steady.Read()));

@@ -1,4 +1,5 @@
 using OrleansPbft.Testing;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -19,7 +20,7 @@ public sealed class ObserverDispatcherTests
     }
 
     /// <summary>Answers the first read, refuses the second, and ends the dispatcher at the third.</summary>
-    private sealed class RemovedClient(IPbftClient inner) : IPbftClient
+    private sealed class RemovedClient(IPbftClient inner) : IFakeClient
     {
         private int _reads;
 
@@ -27,12 +28,12 @@ public sealed class ObserverDispatcherTests
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => inner.SubmitAsync(operations, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         )

@@ -11,7 +11,7 @@ public sealed class OfferedMethodTests
     [InlineData("guest", "clients with the role guard")]
     public void A_method_is_offered_only_if_http_can_call_it(string role, string? onlyFor)
     {
-        var offered = Assert.Single(CallerApi.MethodsOf(new(typeof(OfferingGrain)), new("id", "ada", [role])));
+        var offered = Assert.Single(CallerApi.MethodsOf(new(typeof(OfferingGrain)), new(default, "ada", [role])));
 
         Assert.Equal((nameof(IOfferingGrain.Open), onlyFor), (offered.Method.Name, offered.OnlyFor));
         Assert.Equal(

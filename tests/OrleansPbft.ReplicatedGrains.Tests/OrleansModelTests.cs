@@ -125,7 +125,7 @@ public sealed class OrleansModelTests
 
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => room.Bounce("knock and fail"));
 
-        Assert.StartsWith("Room.Bounce cannot go on", refusal.Message, StringComparison.Ordinal);
+        Assert.StartsWith("Room.Bounce cannot continue", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, await room.Enter("a"));
     }
 
@@ -137,8 +137,8 @@ public sealed class OrleansModelTests
         await Assert.ThrowsAsync<InvalidOperationException>(() => sender.Send(receiver, ["never", "aborts"]));
         Assert.Empty(await receiver.Guests());
 
-        Assert.Equal("It fails.", Assert.Throws<PbftOperationException>(_grains.RunReminders).Message);
-        _grains.RunReminders();
+        Assert.Equal("It fails.", Assert.Throws<PbftOperationException>(_grains.RunScheduledWork).Message);
+        _grains.RunScheduledWork();
 
         Assert.Equal(["b from 1", "a from 1"], await receiver.Guests());
     }

@@ -32,7 +32,7 @@ public sealed class OutboxTests
         Assert.Equal(1, _grains.AnswerOutbox(static (Quote quote, string _) => quote.Item * 2));
         Assert.False(Answer(id, First, "1"));
         _grains.Time += TimeSpan.FromDays(1);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal(["Answered 14 replica-0"], await Ada.Results());
         Assert.DoesNotContain("~outbox", _grains.Export(), StringComparison.Ordinal);
@@ -67,7 +67,7 @@ public sealed class OutboxTests
             _grains.Members = ["a", "b", "c", "d"];
         else
             _grains.Time += Buyer.Timeout;
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.False(Answer(id, First, "1"));
         Assert.Equal(["Expired 0 "], await Ada.Results());
@@ -88,7 +88,7 @@ public sealed class OutboxTests
             Assert.False(Answer(id, $"replica-{i}", answer)); // a liar has one vote
         }
 
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
         Assert.Equal(result, (await Ada.Results()).SingleOrDefault());
     }
 
@@ -102,7 +102,7 @@ public sealed class OutboxTests
         Assert.Throws<PbftOperationException>(() => _grains.AnswerOutbox(static (Quote _, string _) => 3));
         await Ada.SetBusy(false);
         _grains.Time += Buyer.Timeout;
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal(["Answered 3 replica-0"], await Ada.Results());
     }
@@ -166,7 +166,7 @@ public sealed class OutboxTests
     [Theory]
     [InlineData((int)'я', 2800, "Answered 2800 letters")] // more than 16 KiB as JSON
     [InlineData((int)'<', 16_381, "Answered 16381 letters")]
-    [InlineData((int)'x', 16_382, "AnswerUnusable The answer takes 16385 bytes, and the limit is 16384.")]
+    [InlineData((int)'x', 16_382, "AnswerUnusable The answer is 16385 bytes long, and the limit is 16384.")]
     [InlineData(0xD800, 1, "AnswerUnusable The answer cannot be kept")]
     public async Task A_handler_that_has_succeeded_runs_once_whatever_it_returns(int letter, int count, string result)
     {
@@ -204,7 +204,7 @@ public sealed class OutboxTests
         Assert.True(Answer(id, First, "a", first));
         Assert.True(Answer(id, "replica-1", "b", second));
 
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
         Assert.Equal(result, (await Ada.Results()).SingleOrDefault());
     }
 
@@ -227,8 +227,8 @@ public sealed class OutboxTests
 
         await HostTests.EventuallyAsync(async () => (await ada.Results()).Length == 4);
         Assert.Matches(
-            "^AnswerUnusable The answer cannot be read.*\nAnswerUnusable The answer takes 20003.*\n"
-                + "AnswerUnusable The request takes.*\nRefused я{200}$",
+            "^AnswerUnusable The answer cannot be read.*\nAnswerUnusable The answer is 20003.*\n"
+                + "AnswerUnusable The request is.*\nRefused я{200}$",
             string.Join('\n', (await ada.Results()).Order(StringComparer.Ordinal))
         );
         Assert.Equal(4, runs);

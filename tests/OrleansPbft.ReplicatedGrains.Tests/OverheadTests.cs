@@ -119,7 +119,7 @@ public sealed class OverheadTests
     public sealed record PaddedRequest(string Text) : IOutboxRequest<int>;
 
     [AllowRead(GrainData.Changes)]
-    public sealed class OverheadGrain([FromKeyedServices("items")] IDurableDictionary<int, string> items)
+    public sealed class OverheadGrain([FromKeyedServices("items")] IReplicatedDictionary<int, string> items)
         : ReplicatedGrain,
             IOverheadGrain
     {

@@ -73,8 +73,8 @@ internal sealed class ProjectionRig : IAsyncDisposable
         var builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Logging.SetMinimumLevel(LogLevel.Warning).AddProvider(new FakeLoggerProvider(Log));
         builder.Services.AddSingleton<TimeProvider>(Time).AddHealthChecks().AddCheck<Projection<Stock>>("stock");
-        builder.Services.AddProjection<Stock>(
-            _ => Task.FromResult(connect?.Invoke() ?? Client),
+        builder.Services.AddTransient(_ => (connect?.Invoke() ?? Client).For(PbftServices.Grains)); // the host must not dispose of it
+        builder.Services.AddPbftProjection<Stock>(
             projection =>
             {
                 projection.Version = version;
@@ -243,7 +243,7 @@ public sealed class ProjectedState
 }
 
 [AllowRead(GrainData.Changes, Roles = "reader")]
-public class ProjectedGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+public class ProjectedGrain([FromKeyedServices("items")] IReplicatedDictionary<string, int> items)
     : ReplicatedGrain<ProjectedState>,
         IProjectedGrain
 {

@@ -48,7 +48,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         await WaitForFailureAsync(projection, "are being migrated");
         var waiting = WaitAsync(projection);
         Assert.False(waiting.IsCompleted);
-        upgraded.RunReminders();
+        upgraded.RunScheduledWork();
 
         Assert.Equal(0, await waiting);
         Assert.Equal("migrated", _rig.Query(static database => database.Pantries.Single().Label));
@@ -522,7 +522,7 @@ public sealed class ProjectionTests : IAsyncDisposable
                 .Replace("\"json\":[\"ProjectedGrain\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
         );
 
-    internal sealed class RelabelledGrain([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+    internal sealed class RelabelledGrain([FromKeyedServices("items")] IReplicatedDictionary<string, int> items)
         : ProjectedGrain(items)
     {
         [Migration(1)]
@@ -530,7 +530,7 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     /// <summary>Runs something before each call that reads values.</summary>
-    private sealed class InterruptedClient(IPbftClient inner, Func<Task> interrupt) : IPbftClient
+    private sealed class InterruptedClient(IPbftClient inner, Func<Task> interrupt) : IFakeClient
     {
         private readonly TaskCompletionSource _waited = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -540,12 +540,12 @@ public sealed class ProjectionTests : IAsyncDisposable
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => inner.SubmitAsync(operations, cancellationToken);
 
-        public async Task<BundleOutcome> QueryAsync(
+        public async Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         )

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Reflection;
 using System.Reflection.Metadata;
 using System.Reflection.PortableExecutable;
@@ -17,12 +18,13 @@ public sealed class PublicApiTests
             .SelectMany(static path => Assembly.Load(AssemblyName.GetAssemblyName(path)).ExportedTypes)
             .Where(static type => type is { IsNested: false, Namespace: "OrleansPbft" or "OrleansPbft.Testing" });
 
+    private static IEnumerable<Type> StableTypes =>
+        OurTypes.Where(static type => !type.IsDefined(typeof(ExperimentalAttribute)));
+
     [Fact]
     public void No_public_type_has_the_name_of_a_type_of_dotnet_or_Orleans()
     {
-        // The durable collections take their names from Orleans' experimental journaling, which a replicated grain cannot use.
         var theirs = Libraries
-            .Where(static path => Path.GetFileName(path) != "Orleans.Journaling.dll")
             .Where(static path =>
                 Path.GetFileName(path).Split('.')
                     is ["System" or "Orleans", ..]
@@ -46,9 +48,19 @@ public sealed class PublicApiTests
                 option.SetMethod?.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) != false
             );
 
-        // The number of replicas follows from PbftOptions.Replicas or from the cluster file.
-        Assert.Equal(nameof(ProtocolOptions.Cluster), Assert.Single(fixedOptions).Name);
+        Assert.Empty(fixedOptions);
     }
+
+    /// <summary>A positional record freezes its constructor and its <c>Deconstruct</c>, so it can never gain a property.</summary>
+    [Fact]
+    public void No_public_type_is_a_positional_record() =>
+        Assert.Empty(StableTypes.Where(static type => type.GetMethod("Deconstruct") is not null));
+
+    [Fact]
+    public void Only_this_library_can_implement_the_client_so_that_no_wrapper_loses_a_feature() =>
+        Assert.Contains(typeof(IPbftClient).GetMethods(BindingFlags.NonPublic | BindingFlags.Instance), static method =>
+            method.IsAbstract
+        );
 
     private static string[] PublicNamesIn(string path)
     {

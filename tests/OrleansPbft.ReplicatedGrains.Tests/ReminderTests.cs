@@ -58,7 +58,7 @@ public sealed class ReminderTests
         var failed = new List<int>();
         for (var second = 0; second < 40; second++, _grains.Time += TimeSpan.FromSeconds(1))
         {
-            if (Record.Exception(_grains.RunReminders) is not null)
+            if (Record.Exception(_grains.RunScheduledWork) is not null)
                 failed.Add(second);
         }
 
@@ -69,7 +69,7 @@ public sealed class ReminderTests
     private async Task<int> TicksAfterAsync(int seconds)
     {
         _grains.Time += TimeSpan.FromSeconds(seconds);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
         return await Grain.Ticks();
     }
 }

@@ -116,7 +116,7 @@ public sealed class RemovalTests
 
         var without = new ReplicatedGrainTester(typeof(Dossier));
         without.Import(old.Export(), removed.Name);
-        without.RunReminders();
+        without.RunScheduledWork();
 
         Assert.DoesNotContain("Badge", without.Export());
         Assert.Equal([], Preview(without, typeof(Daily.Badge), removed.Name).Losses);
@@ -175,8 +175,8 @@ public sealed class RemovalTests
         public sealed record Visit(int Number, string Reason);
 
         public sealed class Badge(
-            [FromKeyedServices("notes")] IDurableList<string> notes,
-            [FromKeyedServices("log")] IDurableList<Visit> log
+            [FromKeyedServices("notes")] IReplicatedList<string> notes,
+            [FromKeyedServices("log")] IReplicatedList<Visit> log
         ) : ReplicatedGrain, IBadge
         {
             [Id(0)]
@@ -201,7 +201,7 @@ public sealed class RemovalTests
         public sealed record Visit(int Number);
 
         [Retired(0), RetiredState("notes")]
-        public sealed class Badge([FromKeyedServices("log")] IDurableList<Visit> log) : ReplicatedGrain, IBadge
+        public sealed class Badge([FromKeyedServices("log")] IReplicatedList<Visit> log) : ReplicatedGrain, IBadge
         {
             [Id(1)]
             public int Visits { get; set; }
@@ -213,7 +213,9 @@ public sealed class RemovalTests
     public static class Migrated
     {
         [Retired(0), Retired(1), RetiredState("notes"), RetiredEvent("BadgeIssued")]
-        public sealed class Badge([FromKeyedServices("log")] IDurableList<Second.Visit> log) : ReplicatedGrain, IBadge
+        public sealed class Badge([FromKeyedServices("log")] IReplicatedList<Second.Visit> log)
+            : ReplicatedGrain,
+                IBadge
         {
             [Id(2), Indexed]
             public bool IsIll { get; private set; }

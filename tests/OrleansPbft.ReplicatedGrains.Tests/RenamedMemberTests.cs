@@ -38,7 +38,7 @@ public sealed class RenamedMemberTests
         _grains.AnswerOutbox(static (Remittance request, string _) => request, "replica-0");
         Upgrade("#0:cents", "#0:amount"); // the first answer must still count as equal to the second
         _grains.AnswerOutbox(static (Remittance request, string _) => request, "replica-1");
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal(["answer 7", "call 7", "item 7"], (await Box.Received()).Order(StringComparer.Ordinal));
         var published = await _grains.WatchAsync<ICashbox>(cancellationToken: Cancelled).FirstAsync(Cancelled);

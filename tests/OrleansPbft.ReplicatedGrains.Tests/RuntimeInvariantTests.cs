@@ -21,7 +21,7 @@ public interface IInvariantGrain : IReplicatedGrain, IGrainWithStringKey
 }
 
 [Trusted]
-public sealed class InvariantGrain([FromKeyedServices("queue")] IDurableQueue<int> queue)
+public sealed class InvariantGrain([FromKeyedServices("queue")] IReplicatedQueue<int> queue)
     : ReplicatedGrain,
         IInvariantGrain
 {

@@ -223,7 +223,7 @@ public sealed partial class SchemaTests
 
     [AllowRead(GrainData.State | GrainData.Changes)]
     public sealed class Crate<T>(
-        [FromKeyedServices("labels")] IDurableList<string> labels,
+        [FromKeyedServices("labels")] IReplicatedList<string> labels,
         [Trusted] Func<object?>? getValue = null
     ) : ReplicatedGrain<Holder<T>>, ICrate
     {
@@ -262,7 +262,7 @@ public sealed partial class SchemaTests
         private Task OnAnswer(OutboxResult<T> result) => Announce();
     }
 
-    public sealed class Keys<T>([FromKeyedServices("keys")] IDurableDictionary<T, int> keys) : ReplicatedGrain, IRack
+    public sealed class Keys<T>([FromKeyedServices("keys")] IReplicatedDictionary<T, int> keys) : ReplicatedGrain, IRack
         where T : notnull
     {
         public Task<int> Count() => Task.FromResult(keys.Count);
@@ -318,8 +318,8 @@ public sealed partial class SchemaTests
 
         [RetiredState("notes")]
         public sealed class Teller(
-            [FromKeyedServices("paid")] IDurableList<int> paid,
-            [FromKeyedServices("owed")] IDurableList<int> owed
+            [FromKeyedServices("paid")] IReplicatedList<int> paid,
+            [FromKeyedServices("owed")] IReplicatedList<int> owed
         ) : ReplicatedGrain, ITeller
         {
             public string Currency { get; private set; } = "";
@@ -345,9 +345,9 @@ public sealed partial class SchemaTests
         }
 
         public sealed class Teller(
-            [FromKeyedServices("owed")] IDurableList<int> paid,
-            [FromKeyedServices("paid")] IDurableList<int> owed,
-            [FromKeyedServices("notes")] IDurableList<string> memos
+            [FromKeyedServices("owed")] IReplicatedList<int> paid,
+            [FromKeyedServices("paid")] IReplicatedList<int> owed,
+            [FromKeyedServices("notes")] IReplicatedList<string> memos
         ) : ReplicatedGrain, ITeller
         {
             public Task<Guid> Send() => Task.FromResult(Guid.Empty);
@@ -397,14 +397,14 @@ public sealed partial class SchemaTests
         [RetiredState("notes")]
         public sealed class Teller : ReplicatedGrain, ITeller
         {
-            private readonly IDurableList<long> _paid;
-            private readonly IDurableList<long> _owed;
-            private readonly IDurableList<string> _memos;
+            private readonly IReplicatedList<long> _paid;
+            private readonly IReplicatedList<long> _owed;
+            private readonly IReplicatedList<string> _memos;
 
             public Teller(
-                [FromKeyedServices("memos")] IDurableList<string> memos,
-                [FromKeyedServices("owed")] IDurableList<long> owed,
-                [FromKeyedServices("paid")] IDurableList<long> paid
+                [FromKeyedServices("memos")] IReplicatedList<string> memos,
+                [FromKeyedServices("owed")] IReplicatedList<long> owed,
+                [FromKeyedServices("paid")] IReplicatedList<long> paid
             )
             {
                 _paid = paid;

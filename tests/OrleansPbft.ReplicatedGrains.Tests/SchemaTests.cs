@@ -392,7 +392,7 @@ public sealed partial class SchemaTests : IDisposable
                 AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.Export()))
         );
         remedied.Import(old.Export(), "*");
-        remedied.RunReminders();
+        remedied.RunScheduledWork();
 
         Assert.Equal(
             "paid 3, owed 500 EUR, limit 9 of a, 0 memos",
@@ -464,7 +464,7 @@ public sealed partial class SchemaTests : IDisposable
 
         next.CheckSchema(_file);
         next.Import(old.Export(), "*");
-        next.RunReminders();
+        next.RunScheduledWork();
 
         Assert.Equal("""{"$fields":{"net":497}}""", $"{await next.GetStateAsync<Replaced.IClerk>("a", Cancelled)}");
     }
@@ -623,7 +623,7 @@ public sealed partial class SchemaTests : IDisposable
 
         remedied.Import(TestReplica.Export(service.State), "*");
         remedied.Time = old.Time.AddHours(1);
-        remedied.RunReminders();
+        remedied.RunScheduledWork();
 
         Assert.StartsWith("paid 3, owed 500", await remedied.GetGrain<Remedied.ITeller>("a").Send());
     }

@@ -101,7 +101,7 @@ public sealed class SecretsGuideTests
     }
 
     [Authorize]
-    public sealed class Tender([FromKeyedServices("bids")] IDurableDictionary<string, Commitment> bids)
+    public sealed class Tender([FromKeyedServices("bids")] IReplicatedDictionary<string, Commitment> bids)
         : ReplicatedGrain,
             ITender
     {

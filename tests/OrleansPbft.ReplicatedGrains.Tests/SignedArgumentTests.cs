@@ -54,7 +54,7 @@ public sealed class SignedArgumentTests
     )
     {
         Assert.Equal(received, await PayAsync(_grains, arguments));
-        await AssertRefusedAsync(_grains.EnrollUser("eve@bank"), arguments, refusal);
+        await AssertRefusedAsync(_grains.EnrollSigningUser("eve@bank"), arguments, refusal);
     }
 
     [Theory]
@@ -68,7 +68,7 @@ public sealed class SignedArgumentTests
     )
     {
         await AssertRefusedAsync(_grains, arguments, refusal);
-        await AssertRefusedAsync(_grains.EnrollUser("eve@bank"), arguments, refusal);
+        await AssertRefusedAsync(_grains.EnrollSigningUser("eve@bank"), arguments, refusal);
     }
 
     [Fact]
@@ -76,14 +76,14 @@ public sealed class SignedArgumentTests
         Assert.Equal(
             "1 JPY Express 1",
             await PayAsync(
-                _grains.EnrollUser("ada@bank"),
+                _grains.EnrollSigningUser("ada@bank"),
                 """{"copies":"1","invoice":{"speed":"Express","currency":"JPY","amount":1}}"""
             )
         );
 
     [Fact]
     public async Task A_signing_client_writes_all_defaults() =>
-        Assert.Equal("1 EUR Normal 2", await _grains.EnrollUser("ada@bank").GetGrain<ICashier>("a").Pay(new()));
+        Assert.Equal("1 EUR Normal 2", await _grains.EnrollSigningUser("ada@bank").GetGrain<ICashier>("a").Pay(new()));
 
     private static async Task AssertRefusedAsync(IPbftClient client, string arguments, string refusal) =>
         Assert.Contains(

@@ -24,13 +24,13 @@ public sealed class SigningUserTests
     [Fact]
     public async Task The_grain_sees_the_user_s_name_and_roles()
     {
-        var petition = _tester.EnrollUser("ada@bank", "voter").GetGrain<IPetition>("a");
+        var petition = _tester.EnrollSigningUser("ada@bank", "voter").GetGrain<IPetition>("a");
 
         Assert.Equal("xx", await petition.Sign(2));
         Assert.Equal(["ada@bank True"], await petition.GetSigners());
         Assert.Contains(
             "must end with @",
-            Assert.Throws<PbftOperationException>(() => _tester.EnrollUser("bob")).Message
+            Assert.Throws<PbftOperationException>(() => _tester.EnrollSigningUser("bob")).Message
         );
     }
 
@@ -39,7 +39,7 @@ public sealed class SigningUserTests
     [InlineData(200_000, typeof(PbftOperationException))]
     public async Task A_failure_undoes_the_call_and_spends_its_id(int resultChars, Type expected)
     {
-        var petition = _tester.EnrollUser("ada@bank").GetGrain<IPetition>("a");
+        var petition = _tester.EnrollSigningUser("ada@bank").GetGrain<IPetition>("a");
 
         await Assert.ThrowsAsync(expected, () => petition.WithCallId("id").Sign(resultChars));
         await Assert.ThrowsAsync<PbftCallIdConflictException>(() => petition.WithCallId("id").Sign(1));
@@ -55,19 +55,19 @@ public sealed class SigningUserTests
         HistoryNotes notes
     )
     {
-        var ada = _tester.EnrollUser("ada@bank", "voter");
+        var ada = _tester.EnrollSigningUser("ada@bank", "voter");
         await ada.GetGrain<IPetition>("a").SignLater();
         _tester.Client = TestReplica.Authority;
         if (isRemoved)
             _tester.Run(GrainCall.RemoveRoles($"{ada.Id}"), isReadOnly: false);
 
-        _tester.RunReminders();
+        _tester.RunScheduledWork();
 
         Assert.Equal([signer], await _tester.GetGrain<IPetition>("later").GetSigners());
         var entry = (
             await _tester.GetHistoryAsync<IPetition>("later", cancellationToken: TestContext.Current.CancellationToken)
         ).Entries.Single();
-        Assert.Equal(($"{ada.Id}", "relay@bank", notes), (entry.Caller!.Client, entry.Caller.RelayName, entry.Notes));
+        Assert.Equal((ada.Id, "relay@bank", notes), (entry.Caller!.Client, entry.Caller.RelayName, entry.Notes));
     }
 
     [KeepHistory]

@@ -13,7 +13,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests;
 /// </summary>
 public sealed class SiloWithoutReplicaTests
 {
-    private const string MissingLine = "silo.AddPbftReplica(folder)";
+    private const string MissingLine = "silo.AddPbftOrleansClusterMember(folder)";
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -81,7 +81,7 @@ public sealed class SiloWithoutReplicaTests
     private static IHost Build(Action<ISiloBuilder> configure) =>
         TestHost.BuildSilo(silo =>
         {
-            HostTests.AddGrain(silo.UseOneProcess(), typeof(Archive));
+            HostTests.AddGrain(silo.UseSingleSiloClustering(), typeof(Archive));
             configure(silo);
         });
 }

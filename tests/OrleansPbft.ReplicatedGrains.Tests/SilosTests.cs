@@ -64,7 +64,7 @@ public sealed class SilosTests : IDisposable
         builder.ConfigureSilo(
             (_, silo) =>
                 HostTests.AddGrain(
-                    silo.AddPbftReplica(
+                    silo.AddPbftOrleansClusterMember(
                         MemberFolder.Make(_folders, file, TestMembers.Founders[Interlocked.Increment(ref started) - 1])
                     ),
                     typeof(CounterGrain)

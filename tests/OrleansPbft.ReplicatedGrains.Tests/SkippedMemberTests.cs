@@ -123,7 +123,7 @@ public sealed class SkippedMemberTests
     [Fact]
     public async Task A_signing_client_signs_nothing()
     {
-        var older = _grains.EnrollUser("ada@bank").GetGrain<Version1.IAddressBook>("ada");
+        var older = _grains.EnrollSigningUser("ada@bank").GetGrain<Version1.IAddressBook>("ada");
         await Current.Update(Ada);
 
         await AssertRefusedAsync(older.Update(await older.Get()));

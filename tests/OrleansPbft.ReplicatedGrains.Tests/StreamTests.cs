@@ -37,8 +37,8 @@ public sealed class StreamTests
         await Assert.ThrowsAsync<InvalidOperationException>(() => Producer.SendAndFail("lost"));
         await _grains.GetGrain<IProducerGrain>("rock").Send("other");
         await Producer.Send("c");
-        _grains.RunReminders();
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
+        _grains.RunScheduledWork();
 
         Assert.Equal("a b c", await Subscriber.Received());
         Assert.Equal("before a b c", await _grains.GetGrain<IImplicitSubscriberGrain>("jazz").Received());
@@ -58,7 +58,7 @@ public sealed class StreamTests
         await subscribers[2].Subscribe("jazz");
         await subscribers[3].Subscribe("jazz"); // again
         await Producer.Send("late");
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal(
             ["", "early late", "late", "early late", "early late"],
@@ -72,7 +72,7 @@ public sealed class StreamTests
         await Subscriber.Subscribe("jazz");
         await Producer.Send("a", "invalid", "b");
 
-        Assert.Throws<PbftOperationException>(_grains.RunReminders);
+        Assert.Throws<PbftOperationException>(_grains.RunScheduledWork);
 
         Assert.Equal("a error b", await Subscriber.Received());
         Assert.Equal("a invalid b", await _grains.GetGrain<IImplicitSubscriberGrain>("jazz").Received());
@@ -88,7 +88,7 @@ public sealed class StreamTests
 
         await (isDeleted ? Subscriber.Delete() : Subscriber.Unsubscribe());
         await Producer.Send("later");
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal("", await Subscriber.Received());
         Assert.DoesNotContain("~subscri", _grains.Export(), StringComparison.Ordinal);
@@ -196,7 +196,7 @@ public sealed class StreamTests
 
         await Assert.ThrowsAsync<PbftOperationException>(() => Subscriber.Subscribe("jazz"));
         await Producer.Send(new string('a', 16_000));
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
         for (var i = 0; i < Subscriptions.MaxSubscribers; i++)
             Assert.Equal(
                 16_000,
@@ -355,18 +355,18 @@ public sealed class StreamTests
     }
 
     internal sealed class CountedClient(IPbftClient client, System.Runtime.CompilerServices.StrongBox<int> reads)
-        : IPbftClient
+        : IFakeClient
     {
         public System.Runtime.CompilerServices.StrongBox<int> Reads => reads;
 
         public IPbftClient For(string service) => new CountedClient(client.For(service), reads);
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => client.SubmitAsync(operations, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         )

@@ -44,7 +44,7 @@ public sealed class TestClusterTests
 
         var refusal = await Assert.ThrowsAsync<CannotJoinException>(() => cluster.StartAdditionalSiloAsync());
 
-        Assert.Contains("AddPbftReplica(folder)", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("AddPbftOrleansClusterMember(folder)", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(3, await counter.Add(1));
     }
 

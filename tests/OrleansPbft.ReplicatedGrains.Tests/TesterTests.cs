@@ -42,7 +42,7 @@ public sealed class TesterTests
 
         var large = await Assert.ThrowsAsync<PbftOperationException>(() => grain.Use("large"));
         Assert.Equal(ExecutionStatus.ResultTooLarge, large.Status);
-        Assert.StartsWith("The result has 200002 bytes, and may have 131063.", large.Message, StringComparison.Ordinal);
+        Assert.StartsWith("The result is 200002 bytes; the limit is 131063.", large.Message, StringComparison.Ordinal);
         await Assert.ThrowsAsync<ArgumentException>(() => grain.Use(new('x', 300_000)));
     }
 

@@ -62,9 +62,9 @@ public sealed class UserRecordTests
 
         Assert.Contains(
             "MoveUserAsync",
-            Assert.Throws<PbftOperationException>(() => imported.EnrollUser("ada@bank")).Message
+            Assert.Throws<PbftOperationException>(() => imported.EnrollSigningUser("ada@bank")).Message
         );
-        imported.EnrollUser("bob@bank");
+        imported.EnrollSigningUser("bob@bank");
     }
 
     [Fact]

@@ -78,7 +78,7 @@ public sealed class UserTests
         Assert.StartsWith("ada@", await As(User("ada", "guest")).WithCallId("1").Sign(), StringComparison.Ordinal);
         Assert.StartsWith("bob@", await As(User("bob", "guest")).WithCallId("1").Sign(), StringComparison.Ordinal);
         await As(User("cat", "guest")).SignLater();
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal("cat@bank-a by web, guest", await _grains.GetGrain<IGuestbook>("copy").Last());
     }

@@ -35,7 +35,7 @@ public sealed class WaitingWorkTests
 
         await Grain.Cancel("audit");
         _grains.Time += TimeSpan.FromMinutes(1);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Equal("""{"$fields":{"sent":1,"note":""}}""", $"{await ReadAsync()}");
     }
@@ -45,7 +45,7 @@ public sealed class WaitingWorkTests
     {
         Assert.Null(await ReadAlarmAsync());
         await _grains.GetGrain<IBrokenAlarm>("a").Arm();
-        Assert.Throws<PbftOperationException>(_grains.RunReminders);
+        Assert.Throws<PbftOperationException>(_grains.RunScheduledWork);
 
         Assert.Equal(
             """{"$waiting":{"reminders":[{"name":"ring","due":"2026-01-01T12:00:01+00:00","period":null,"failures":1}],"oneWayCalls":[],"held":[],"hasMore":false}}""",

@@ -38,7 +38,7 @@ public sealed class WriteLimitTests : LogbookRig
         var result = Grains.Submit(new(2), Note("huge", "x"))[0];
 
         Assert.Matches(
-            @"^Rejected: Logbook/huge\.Note writes too much\. Its changes take 800\d{3} bytes, and may take 786432\. Nothing changed\.",
+            @"^Rejected: Logbook/huge\.Note writes too much\. Its changes total 800\d{3} bytes, and the limit is 786432\. Nothing changed\.",
             $"{result}"
         );
         Assert.Equal(before, Grains.Service.State.Root);

@@ -14,8 +14,8 @@ namespace OrleansPbft.Simulator.Grains;
 [AllowSubscribers]
 public sealed class Account(
     IMachine machine,
-    [FromKeyedServices("scripts")] IDurableDictionary<string, Script> scripts,
-    [FromKeyedServices("queue")] IDurableQueue<string> queue
+    [FromKeyedServices("scripts")] IReplicatedDictionary<string, Script> scripts,
+    [FromKeyedServices("queue")] IReplicatedQueue<string> queue
 ) : ReplicatedGrain, IAccount, IRemindable, IAsyncObserver<Script>
 {
     private const string Streams = "accounts";

@@ -29,7 +29,7 @@ public interface IShelf : IReplicatedGrain, IGrainWithStringKey
     Task<Guid> Ask(string member);
 }
 
-public sealed class Shelf([FromKeyedServices("stack")] IDurableQueue<string> stack)
+public sealed class Shelf([FromKeyedServices("stack")] IReplicatedQueue<string> stack)
     : ReplicatedGrain,
         IShelf,
         IRemindable

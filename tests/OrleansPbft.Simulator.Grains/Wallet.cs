@@ -29,7 +29,7 @@ public sealed record CollectCents : IOutboxRequest<int>;
 
 [KeepHistory]
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.History | GrainData.Changes)]
-public sealed class Wallet([FromKeyedServices("balances")] IDurableQueue<long> balances) : ReplicatedGrain, IWallet
+public sealed class Wallet([FromKeyedServices("balances")] IReplicatedQueue<long> balances) : ReplicatedGrain, IWallet
 {
     private long _cents;
     private string? _domain;

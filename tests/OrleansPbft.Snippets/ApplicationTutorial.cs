@@ -69,14 +69,20 @@ namespace Snippets.ApplicationTutorial
     {
         public static int Silo(string[] args)
         {
-            // A local cluster is set up here. A member of a federation (--config) has its settings in its folder.
-            if (!args.Contains("--config"))
+            // The defaults apply to a local cluster. A member of a federation (--config) reads its options from its folder.
+            return PbftHost.Run(args, localDefaults: options =>
             {
                 using var key = KeyFile.LoadOrCreate("authority.pem");
-                args = [$"--Pbft:RoleAuthority=domain=hall keys={key.ClientId} roles=seller", .. args];
-            }
-
-            return PbftHost.Run(args);
+                options.RoleAuthorities =
+                [
+                    new()
+                    {
+                        Domain = "hall",
+                        Keys = [key.ClientId],
+                        Roles = ["seller"],
+                    },
+                ];
+            });
         }
 
         public static async Task Client()
@@ -96,7 +102,7 @@ namespace Snippets.ApplicationTutorial
             await ada.GetGrain<ITicket>("A1").Give("bob@hall");
 
             var receipt = await ada.GetReceiptAsync();
-            Console.WriteLine(receipt.Verify(members).Entry.Call?.SignedCall?.Outcome);
+            Console.WriteLine(receipt.Verify(members).Entry.Call?.SignedCall?.Status);
             await File.WriteAllTextAsync("gift.tlog-proof", receipt.ToString());
         }
 

@@ -14,7 +14,7 @@ public static class Examples
 {
     public static async Task Connect()
     {
-        var options = new PbftClientOptions { Endpoint = "http://127.0.0.1:5080", KeyFile = "me.pem" };
+        var options = new PbftClientOptions { Endpoints = [new("http://127.0.0.1:5080")], KeyFile = "me.pem" };
         await using var client = await PbftClient.ConnectAsync(options);
         var balance = await client.GetGrain<IAccount>("alice").Deposit(100);
     }
@@ -23,7 +23,7 @@ public static class Examples
     {
         var store = new KeyValueClient(client);
         await store.PutAsync("greeting", "hello"u8.ToArray());
-        var answer = await store.GetAsync("greeting"); // answer.Result has Outcome, Version and Value
+        var answer = await store.GetAsync("greeting"); // answer.Result has Status, Version and Value
     }
 
     public static void Configure(WebApplicationBuilder builder)

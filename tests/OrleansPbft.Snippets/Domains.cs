@@ -26,6 +26,6 @@ public static class Examples
     public static async Task Enroll(PbftClient authority)
     {
         KeyConsent consent = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "ada@bank"); // Ada
-        await authority.EnrollAsync(consent, "ada@bank", ["teller"]); // her bank
+        await authority.EnrollClientAsync(consent, "ada@bank", ["teller"]); // her bank
     }
 }

@@ -37,7 +37,7 @@ public static class Usage
     public static async Task CallAsClient()
     {
         await using var client = await PbftClient.ConnectAsync(
-            new() { Endpoint = "http://127.0.0.1:5080", KeyFile = "alice.pem" }
+            new() { Endpoints = [new("http://127.0.0.1:5080")], KeyFile = "alice.pem" }
         );
         var free = await client.GetGrain<IConcert>("friday").Book(2);
     }

@@ -45,7 +45,7 @@ public static class Examples
         VerifiedReceipt proven = Receipt.Verify(proof.ToString(), await ClusterInfo.LoadAsync("cluster.json"));
         if (
             proven.History is { Grain: "Account", Key: "alice@bank", Entries: [var entry] }
-            && entry.Cluster == $"{proven.Cluster}"
+            && entry.Cluster == proven.Cluster
         )
             Console.WriteLine(entry.Events?[0].Data);
     }

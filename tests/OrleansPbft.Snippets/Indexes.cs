@@ -35,9 +35,14 @@ public static class Usage
 {
     public static async Task Find(IPbftClient client)
     {
-        var page = await client.FindKeysAsync<IAsset>("Owner", ValueRange.Of("alice"), limit: 50);
+        var page = await client.FindKeysAsync<IAsset>(nameof(Asset.Owner), ValueRange.Of("alice"), limit: 50);
         if (page.Next is not null)
-            page = await client.FindKeysAsync<IAsset>("Owner", ValueRange.Of("alice"), after: page.Next, limit: 50);
+            page = await client.FindKeysAsync<IAsset>(
+                nameof(Asset.Owner),
+                ValueRange.Of("alice"),
+                after: page.Next,
+                limit: 50
+            );
     }
 }
 
@@ -50,7 +55,7 @@ public sealed class Dealer : ReplicatedGrain, IDealer
 {
     public async Task GiveSome(string colour, string to)
     {
-        foreach (var key in FindKeys<IAsset>("Look", ValueRange.Of(colour), limit: 100).Keys)
+        foreach (var key in FindKeys<IAsset>(nameof(Asset.Look), ValueRange.Of(colour), limit: 100).Keys)
             await GrainFactory.GetGrain<IAsset>(key).Give(to);
     }
 }

@@ -32,7 +32,7 @@ public sealed class Account : ReplicatedGrain, IAccount
 }
 
 [Retired(0)]
-public sealed class Member([FromKeyedServices("visits")] IDurableList<DateOnly> visits) : ReplicatedGrain, IMember
+public sealed class Member([FromKeyedServices("visits")] IReplicatedList<DateOnly> visits) : ReplicatedGrain, IMember
 {
     public Task<int> CountVisits() => Task.FromResult(visits.Count);
 
@@ -77,7 +77,7 @@ public static class Examples
     {
         var grains = new ReplicatedGrainTester(typeof(Account));
         grains.Import(File.ReadAllText("version-1.jsonl"), "*");
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         Assert.Equal(1.50m, await grains.GetGrain<IAccount>("alice").Balance());
     }

@@ -18,7 +18,7 @@ public sealed class ShopState
 }
 
 [AllowRead(GrainData.Changes, Roles = "reports")]
-public sealed class Shop([FromKeyedServices("stock")] IDurableDictionary<string, int> stock)
+public sealed class Shop([FromKeyedServices("stock")] IReplicatedDictionary<string, int> stock)
     : ReplicatedGrain<ShopState>,
         IShop
 {
@@ -49,15 +49,18 @@ public static class Examples
 {
     public static void Add(WebApplicationBuilder builder)
     {
-        builder.Services.AddPbftProjection<Reports>(
-            _ => PbftClient.ConnectAsync(new() { Endpoint = "http://127.0.0.1:5080", KeyFile = "reports.pem" }),
-            projection =>
-                projection
-                    .From<IShop>()
-                    .MapState("state", (string key, ShopState shop) => new ShopRow { City = shop.City })
-                    .MapCollection("stock", (string key, KeyValuePair<string, int> entry) =>
-                        new StockRow { Item = entry.Key, Count = entry.Value }
-                    )
+        builder.Services.AddPbftClient(client =>
+        {
+            client.Endpoints = [new("http://127.0.0.1:5080")];
+            client.KeyFile = "reports.pem";
+        });
+        builder.Services.AddPbftProjection<Reports>(projection =>
+            projection
+                .From<IShop>()
+                .MapState("state", (string key, ShopState shop) => new ShopRow { City = shop.City })
+                .MapCollection("stock", (string key, KeyValuePair<string, int> entry) =>
+                    new StockRow { Item = entry.Key, Count = entry.Value }
+                )
         );
 
         builder.Services.AddHealthChecks().AddCheck<Projection<Reports>>("reports");

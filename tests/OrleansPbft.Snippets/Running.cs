@@ -10,13 +10,13 @@ public static class Examples
     public static void AddLocalCluster(IHostApplicationBuilder builder)
     {
         builder.UseOrleans(silo =>
-            silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:5080")
+            silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:5080")
         );
     }
 
     public static void AddFederationMember(IHostApplicationBuilder builder)
     {
-        builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember("cluster/replica-2"));
+        builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftFederationMember("cluster/replica-2"));
     }
 
     public static void AddReplica(IHostApplicationBuilder builder)
@@ -24,8 +24,8 @@ public static class Examples
         builder.UseOrleans(silo =>
             silo
             // In production, use your own clustering.
-            .UseMembershipFile("warehouse/silos.json", "warehouse", siloPort: 11111, gatewayPort: 30000)
-                .AddPbftReplica("warehouse/replica-0")
+            .UseFileClustering("warehouse/silos.json", "warehouse", siloPort: 11111, gatewayPort: 30000)
+                .AddPbftOrleansClusterMember("warehouse/replica-0")
         );
     }
 }

@@ -36,9 +36,9 @@ public static class Examples
         {
             silo.UseRedisClustering("redis:6379");
             if (builder.Configuration["Replica"] is { } folder)
-                silo.AddPbftReplica(folder); // on four silos
+                silo.AddPbftOrleansClusterMember(folder); // on four silos
 
-            // On every silo, after AddPbftReplica:
+            // On every silo, after AddPbftOrleansClusterMember:
             silo.AddPbftClient(client => client.UseOrleans().Folder = "cluster/client")
                 .AddPbftStreams("replicated")
                 .UseReplicaTls();

@@ -29,7 +29,7 @@ public static class Examples
 
     public static async Task NameRelay(PbftClient authority, KeyConsent serverConsent)
     {
-        await authority.EnrollAsync(serverConsent, "relay@bank", []);
+        await authority.EnrollClientAsync(serverConsent, "relay@bank", []);
     }
 
     public static void MapRelay(WebApplication app)
@@ -45,7 +45,7 @@ public static class Examples
 
     public static async Task Enroll(PbftClient authority, KeyConsent consent)
     {
-        await authority.EnrollUserAsync(consent, "ada@bank", []);
+        await authority.EnrollSigningUserAsync(consent, "ada@bank", []);
     }
 
     public static async Task Check(SigningClient ada)
@@ -62,7 +62,7 @@ public static class Examples
     {
         VerifiedReceipt proven = Receipt.Verify(text, trusted);
         var call = proven.Entry.Call?.SignedCall;
-        if (call is { Outcome: SignedCallOutcome.Returned, Grain: "Account", Method: "Pay" })
+        if (call is { Status: SignedCallStatus.Returned, Grain: "Account", Method: "Pay" })
             payments[(call.Signer, call.Id, call.Time)] = JsonElement.Parse(proven.Entry.Call!.Result.Data.Span);
     }
 }

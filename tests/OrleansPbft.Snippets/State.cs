@@ -17,9 +17,9 @@ public interface IShop : IReplicatedGrain, IGrainWithStringKey
 }
 
 [AllowRead(GrainData.State, Roles = "auditor")]
-public sealed class Shop([FromKeyedServices("orders")] IDurableDictionary<(string Customer, long Number), Order> orders)
-    : ReplicatedGrain,
-        IShop
+public sealed class Shop(
+    [FromKeyedServices("orders")] IReplicatedDictionary<(string Customer, long Number), Order> orders
+) : ReplicatedGrain, IShop
 {
     private long _lastNumber;
 
@@ -37,7 +37,7 @@ public sealed class Shop([FromKeyedServices("orders")] IDurableDictionary<(strin
 
 public static class Usage
 {
-    public static void ReadParts(IDurableDictionary<(string Customer, long Number), Order> orders)
+    public static void ReadParts(IReplicatedDictionary<(string Customer, long Number), Order> orders)
     {
         var ofAlice = orders.Within(ValueRange.Of("alice")); // by the leading parts of the key
         var byPrefix = orders.Within(ValueRange.All.StartingWith("al")); // by the beginning of a string

@@ -29,13 +29,13 @@ public sealed class AccountTests
 
 public static class MoreTests
 {
-    public static async Task RunReminders()
+    public static async Task RunScheduledWork()
     {
         var grains = new ReplicatedGrainTester(typeof(Seat));
         await grains.GetGrain<ISeat>("12A").Reserve("alice");
 
         grains.Time += TimeSpan.FromMinutes(15);
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         await grains.GetGrain<ISeat>("12A").Reserve("bob"); // the seat is free again
     }
@@ -71,5 +71,5 @@ sealed class Replicas : ISiloConfigurator, IClientBuilderConfigurator
     public void Configure(IConfiguration configuration, IClientBuilder client) => client.Services.AddPbftSerializer();
 
     public void Configure(ISiloBuilder silo) =>
-        silo.AddPbftLocalCluster(options => options.RoleAuthority = $"{Authority.ClientId}");
+        silo.AddPbftLocalCluster(options => options.RoleAuthorities = [new() { Keys = [Authority.ClientId] }]);
 }

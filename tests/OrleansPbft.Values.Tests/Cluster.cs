@@ -38,17 +38,17 @@ internal sealed class Cluster : IAsyncDisposable
         foreach (var release in Enum.GetValues<Release>())
         {
             var key = Path.Combine(folder.FullName, $"{release}.pem");
-            await StartSiloAsync(Route.SiloWithoutReplica, release, silo => silo.UseOneProcess()
+            await StartSiloAsync(Route.SiloWithoutReplica, release, silo => silo.UseSingleSiloClustering()
                     .AddPbftClient(client =>
                     {
-                        client.Endpoint = address;
+                        client.Endpoints = [new(address)];
                         client.KeyFile = key;
                         client.RequestTimeout = SafetyNet.Limit;
                     }));
             await StartHostAsync(Route.OrleansClient, release, host =>
                 host.UseOrleansClient(orleans => orleans.UseLocalhostClustering(gateway).Services.AddPbftSerializer())
             );
-            _callers[(Route.PbftClient, release)] = new(await ConnectAsync(new() { Endpoint = address }));
+            _callers[(Route.PbftClient, release)] = new(await ConnectAsync(new() { Endpoints = [new(address)] }));
         }
 
         Task StartSiloAsync(Route route, Release release, Action<ISiloBuilder> configure) =>

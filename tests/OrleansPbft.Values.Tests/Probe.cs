@@ -92,7 +92,7 @@ internal static class Probe
                 }
 
                 [AllowRead(GrainData.Keys | GrainData.Events), ImplicitStreamSubscription("{{name}}")]
-                public sealed class {{name}}([FromKeyedServices("entries")] IDurableDictionary<int, Value> entries)
+                public sealed class {{name}}([FromKeyedServices("entries")] IReplicatedDictionary<int, Value> entries)
                     : ReplicatedGrain, I{{name}}, IAsyncObserver<Message>
                 {
                     private Value[] _state;

@@ -102,7 +102,7 @@ public sealed class RefusalTests : IDisposable
             public class Created : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Generic : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
             public class Injected : IWatcher { public void Notify() => _ = DateTime.Now; } // PBFT001
-            public class Stored(IDurableDictionary<string, IWatcher> all) : ReplicatedGrain { void Run() => all["a"].Notify(); }
+            public class Stored(IReplicatedDictionary<string, IWatcher> all) : ReplicatedGrain { void Run() => all["a"].Notify(); }
             public class Sample(Injected service) : ReplicatedGrain
             {
                 static IWatcher Make<T>() where T : IWatcher, new() => new T();

@@ -40,7 +40,7 @@ public interface IShop : IReplicatedGrain, IGrainWithStringKey
 
 [AllowRead(GrainData.Events | GrainData.Changes | GrainData.Keys | GrainData.State | GrainData.History)]
 [KeepHistory]
-public sealed class Shop([FromKeyedServices("sales")] IDurableDictionary<int, Sale> sales)
+public sealed class Shop([FromKeyedServices("sales")] IReplicatedDictionary<int, Sale> sales)
     : ReplicatedGrain<ShopState>,
         IShop,
         IRemindable

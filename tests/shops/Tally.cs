@@ -22,7 +22,7 @@ public interface ITally : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <summary>Gets each page of a migration too, and so shows its progress while the migrated grain refuses calls.</summary>
-public sealed class Tally([FromKeyedServices("numbers")] IDurableList<int> numbers) : ReplicatedGrain, ITally
+public sealed class Tally([FromKeyedServices("numbers")] IReplicatedList<int> numbers) : ReplicatedGrain, ITally
 {
     public Task Add(List<int> page)
     {

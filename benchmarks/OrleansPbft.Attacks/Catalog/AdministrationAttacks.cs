@@ -39,12 +39,12 @@ internal static class AdministrationAttacks
             $"{Configuration}/propose",
             "200 new keys, and an option that the last check refuses",
             PrepareProposalAsync
-        ).RejectedWith("LedgerMiB"),
+        ).RejectedWith("ledger-fixed"),
         Of("read", "an open proposal of 200 keys", static (_, record) => new ReadMember(record.Name)).AsRead(),
         Of("respond", "wrong signatures for that proposal", static (_, record) =>
                 new Respond(record.Name, record.Open!.Id, ProposalResponse.Approve, WrongSignature)
             )
-            .RejectedWith("not signed"),
+            .RejectedWith("command-not-signed"),
         Of("renew", "a signed request with a wrong proof of the key", static (federation, record) =>
                 RenewVotingKey.Of(
                     federation.Cluster.Configuration!,
@@ -54,11 +54,11 @@ internal static class AdministrationAttacks
                     federation.FaultyAdminKey
                 )
             )
-            .RejectedWith("Nothing proves"),
+            .RejectedWith("member-key-not-proven"),
         Of("declare", "a large program, too late", static (_, record) =>
                 new DeclareProgram(record.Name, record.Open!.Changes, WrongSignature)
             )
-            .RejectedWith("agreed already"),
+            .RejectedWith("program-already-agreed"),
         Of("checkpoint", "asks for a checkpoint in every batch", static (_, _) =>
             new RequestCheckpoint("replica-0")
         ) with

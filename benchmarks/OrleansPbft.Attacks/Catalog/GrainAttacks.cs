@@ -170,7 +170,7 @@ internal static class GrainAttacks
             )
             .AsRead(),
         Of("WaitForEvents", "a position that the log has never had", static _ =>
-                GrainCall.WaitForEvents(nameof(ReadableGrain), key: null, new(int.MaxValue, 0, 0))
+                GrainCall.WaitForEvents(nameof(ReadableGrain), key: null, new(new(int.MaxValue), 0, 0))
             )
             .AsRead(),
         Of("LatestEvent", "the feed of changes", static _ => GrainCall.LatestEvent(ChangeFeed.Log)).AsRead(),

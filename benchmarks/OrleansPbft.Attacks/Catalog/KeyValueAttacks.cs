@@ -51,7 +51,7 @@ internal static class KeyValueAttacks
                 1 => Delete($"queue/{number - 1:x8}"),
                 _ => Range("queue/", limit: 1),
             }),
-        new OperationAttack($"{Service}/Get/rejected", "empty keys", static _ => Get("")).RejectedWith("empty"),
+        new OperationAttack($"{Service}/Get/rejected", "empty keys", static _ => Get("")).RejectedWith("key-empty"),
     ];
 
     public static string RandomKey() => KeyOf(Random.Shared.Next(Entries));

@@ -70,11 +70,19 @@ internal static class SignedCallAttacks
             federation.AttackerKey,
             new() { RequestTimeout = TimeSpan.FromMinutes(1) }
         );
-        await attacker.EnrollAsync(KeyConsent.Create(federation.AttackerKey, $"relay@{Domain}"), $"relay@{Domain}", []);
+        await attacker.EnrollClientAsync(
+            KeyConsent.Create(federation.AttackerKey, $"relay@{Domain}"),
+            $"relay@{Domain}",
+            []
+        );
         foreach (var group in Signers.Value.Chunk(64))
             await Task.WhenAll(
                 group.Select(signer =>
-                    attacker.EnrollUserAsync(signer.CreateConsent($"{signer.Id}@{Domain}"), $"{signer.Id}@{Domain}", [])
+                    attacker.EnrollSigningUserAsync(
+                        signer.CreateConsent($"{signer.Id}@{Domain}"),
+                        $"{signer.Id}@{Domain}",
+                        []
+                    )
                 )
             );
     }

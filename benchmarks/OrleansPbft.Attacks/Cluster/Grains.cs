@@ -51,7 +51,7 @@ public interface IHistoryGrain : IReplicatedGrain, IGrainWithStringKey
 public sealed record Note(string Text) : IOutboxRequest<int>;
 
 [AllowRead(GrainData.State)]
-public sealed class WorkloadGrain([FromKeyedServices("items")] IDurableDictionary<int, long> items)
+public sealed class WorkloadGrain([FromKeyedServices("items")] IReplicatedDictionary<int, long> items)
     : ReplicatedGrain,
         IWorkloadGrain
 {

@@ -46,7 +46,7 @@ internal sealed class HonestCallers(PbftClient client)
         }
     }
 
-    private async Task CountAsync(Task<BundleOutcome> call)
+    private async Task CountAsync(Task<BundleAnswer> call)
     {
         var began = Stopwatch.GetTimestamp();
         var hasSucceeded = false;

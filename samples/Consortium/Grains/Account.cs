@@ -55,7 +55,7 @@ public sealed class CannotPayException(string message) : Exception(message);
 
 [KeepHistory(Days = 365)]
 [AllowRead(GrainData.State | GrainData.History | GrainData.Events, OwnerOnly = true)]
-public sealed class Account([FromKeyedServices("allowances")] IDurableDictionary<string, long> allowances)
+public sealed class Account([FromKeyedServices("allowances")] IReplicatedDictionary<string, long> allowances)
     : ReplicatedGrain,
         IAccount
 {

@@ -56,7 +56,7 @@ public sealed record Standing(string Id, Offer Offer, List<SealedBid> Bids, Date
 
 [KeepHistory]
 [AllowRead(GrainData.State | GrainData.History)]
-public sealed class Auction([FromKeyedServices("bids")] IDurableDictionary<string, SealedBid> bids)
+public sealed class Auction([FromKeyedServices("bids")] IReplicatedDictionary<string, SealedBid> bids)
     : ReplicatedGrain,
         IAuction,
         IRemindable

@@ -31,7 +31,7 @@ public sealed record MintProposal(string Proposer, long Number, long Amount);
 [KeepHistory(Days = 365)]
 [AllowRead(GrainData.State | GrainData.Events)]
 [AllowRead(GrainData.History, Roles = "minter")]
-public sealed class Token([FromKeyedServices("proposals")] IDurableDictionary<string, MintProposal> proposals)
+public sealed class Token([FromKeyedServices("proposals")] IReplicatedDictionary<string, MintProposal> proposals)
     : ReplicatedGrain,
         IToken
 {

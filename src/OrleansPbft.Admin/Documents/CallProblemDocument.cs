@@ -2,19 +2,19 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace OrleansPbft.Admin;
 
-/// <summary>A call of a replicated grain that the replicas did not all compute alike.</summary>
+/// <summary>A call of a replicated grain on whose outcome the replicas did not all agree.</summary>
 [Experimental("PBFT902")]
 public sealed record CallProblemDocument
 {
     /// <summary>
-    /// A <see cref="Kind"/>: no f + 1 replicas had the same outcome, so the call failed without effect.
+    /// A <see cref="Kind"/>: fewer than f + 1 replicas computed the same outcome, so the call failed without effect.
     /// </summary>
     public const string NotAgreed = "not-agreed";
 
     /// <summary>A <see cref="Kind"/>: too few replicas could finish the call, so it failed without effect.</summary>
     public const string NotFinished = "not-finished";
 
-    /// <summary>A <see cref="Kind"/>: the call took effect with another outcome than this replica computed.</summary>
+    /// <summary>A <see cref="Kind"/>: the agreed outcome took effect, but this replica had computed another.</summary>
     public const string Outvoted = "outvoted";
 
     /// <summary>
@@ -41,7 +41,7 @@ public sealed record CallProblemDocument
 
     /// <summary>
     /// What differed, with excerpts of results and state, or why the call could not be finished. Null if the replica
-    /// does not know. Only the operator of the replica's own silo gets this value.
+    /// does not know. Only the operator of the replica's own silo can see this value.
     /// </summary>
     public string? Cause { get; init; }
 }

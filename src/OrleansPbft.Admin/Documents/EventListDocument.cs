@@ -8,7 +8,7 @@ namespace OrleansPbft.Admin;
 public sealed record EventListDocument
 {
     /// <summary>
-    /// The HTTP path of this document. A request that accepts text/event-stream gets events as they happen.
+    /// The HTTP path of this document. A request that accepts text/event-stream receives events as they happen.
     /// </summary>
     public const string Path = "/v1/events";
 

@@ -28,7 +28,7 @@ internal sealed record HistoryList(LedgerEntryDocument[] Entries, long? Next)
 /// <param name="Result">The result as readable text.</param>
 /// <param name="Status">Done, Rejected, Failed, ResultTooLarge, NotAgreed or NotFinished.</param>
 /// <param name="OperationBase64">The operation's bytes, or their SHA-256 if the ledger keeps only that hash.</param>
-/// <param name="ResultBase64">The result's bytes, as <see cref="LedgerCall.Result"/> has them.</param>
+/// <param name="ResultBase64">The result's bytes, as in <see cref="LedgerCall.Result"/>.</param>
 internal sealed record LedgerEntryDocument(
     long Index,
     long Sequence,

@@ -51,7 +51,7 @@ public sealed record LiveDocument
 [Experimental("PBFT902")]
 public sealed record LivePhaseDocument
 {
-    /// <summary>All phases in their order. Only batches with grain calls have the first.</summary>
+    /// <summary>All phases in their order. Only batches with grain calls pass through the first, endorse.</summary>
     public static IReadOnlyList<string> Phases { get; } =
     [SpanNames.Endorse, SpanNames.PrePrepare, SpanNames.Prepare, SpanNames.Commit, SpanNames.Execute];
 
@@ -75,14 +75,14 @@ public sealed record LivePhaseDocument
 [Experimental("PBFT902")]
 public sealed record LivePointDocument
 {
-    /// <summary>The second's end: UTC, by the silo's clock.</summary>
+    /// <summary>The end of that second in UTC, by the silo's clock.</summary>
     public required DateTime At { get; init; }
 
     /// <summary>The number of operations executed in that second.</summary>
     public required double OperationsPerSecond { get; init; }
 
     /// <summary>
-    /// The median from a request's arrival to its execution, in microseconds; 0 if nothing was executed.
+    /// The median time from a request's arrival to its execution, in microseconds; 0 if nothing was executed.
     /// </summary>
     public required long P50Us { get; init; }
 

@@ -14,7 +14,7 @@ internal sealed record OutboxDocument(OutboxRequestDocument[] Requests, string? 
 {
     public const string Path = "/v1/outbox";
 
-    /// <summary>A request takes up to 96 KiB as JSON, and the console reads documents of up to 4 MiB.</summary>
+    /// <summary>A request is up to 96 KiB long as JSON, and the console reads documents of up to 4 MiB.</summary>
     public const int PageSize = 32;
 
     /// <summary>Reads the requests of all pages, as the silo's operator.</summary>
@@ -52,7 +52,7 @@ internal sealed record OutboxRequestDocument(
 );
 
 /// <summary>The body of <c>POST /v1/outbox/end</c>.</summary>
-/// <param name="Reason">The text that the grains get.</param>
+/// <param name="Reason">The error message that the grains receive.</param>
 internal sealed record OutboxEndRequest(Guid[] Ids, string Reason)
 {
     public const string Path = "/v1/outbox/end";

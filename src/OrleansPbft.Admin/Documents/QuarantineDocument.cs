@@ -9,13 +9,13 @@ public sealed record QuarantineDocument
 {
     internal const string Path = "/v1/quarantines";
 
-    /// <summary>The class and the method, such as <c>Account.Deposit</c>. Only members of the cluster get this value.</summary>
+    /// <summary>The class and the method, such as <c>Account.Deposit</c>. Visible only to cluster members.</summary>
     public string? Method { get; init; }
 
-    /// <summary>Describes the method, the grains and the callers. Only members of the cluster get this value.</summary>
+    /// <summary>Describes the method, the grains and the callers. Visible only to cluster members.</summary>
     public string? Calls { get; init; }
 
-    /// <summary>True if the last such call has hung. False if the process has ended during that call.</summary>
+    /// <summary>True if the last incident was a call that hung. False if the process ended during the call.</summary>
     public required bool HasHung { get; init; }
 
     /// <summary>True if the silo refuses only unordered reads, and still runs the calls when they are ordered.</summary>

@@ -64,14 +64,14 @@ public sealed record ReplicaHealthDocument
     public DivergenceDocument? Divergence { get; init; }
 
     /// <summary>
-    /// Says that the replica's silo cannot read Orleans' membership table, or that the table has lost data. The silo
+    /// Reports that the replica's silo cannot read Orleans' membership table, or that the table has lost data. The silo
     /// could then not rejoin its peers after a restart. Null if the table is intact, or the silos share no table.
     /// </summary>
     public string? MembershipTableProblem { get; init; }
 
     /// <summary>
-    /// Says which peers the silo's own client has failed to reach for 20 s, although their links work. Null if there
-    /// are none, and outside a federation. Only members of the cluster get this value.
+    /// The peers that the silo's own client has failed to reach for 20 s, although their links work. Null if there
+    /// are none, and outside a federation. Only members of the cluster can see this value.
     /// </summary>
     public string? ClientProblem { get; init; }
 
@@ -84,13 +84,13 @@ public sealed record ReplicaHealthDocument
     /// </summary>
     public WaitingWorkDocument? OldestWork { get; init; }
 
-    /// <summary>Work that waits for an index, a migration or another build. Its name has the cause. Null if there is none.</summary>
+    /// <summary>Work held for an index, a migration or another build. Its name states why. Null for none.</summary>
     public WaitingWorkDocument? OldestHeld { get; init; }
 
     /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
     public WaitingWorkDocument? OldestRequest { get; init; }
 
-    /// <summary>How many grains an index lacks because its getter or their migration has failed, summed over all indexes. Null for none.</summary>
+    /// <summary>The grains missing from indexes after a getter or migration failed, summed. Null for none.</summary>
     public long? UnindexedGrains { get; init; }
 
     /// <summary>For how many grains a migration or the purge of retired values has failed. Null for none.</summary>
@@ -98,7 +98,7 @@ public sealed record ReplicaHealthDocument
 
     /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
-    /// empties the list. Only members of the cluster get the names of the calls.
+    /// empties the list. Only members of the cluster can see the names of the calls.
     /// </summary>
     public IReadOnlyList<CallProblemDocument> CallProblems
     {
@@ -106,7 +106,7 @@ public sealed record ReplicaHealthDocument
         init;
     }
 
-    /// <summary>Up to 16 clients that the replica has throttled for at least 1 s, and still within the last 10 s.</summary>
+    /// <summary>Up to 16 clients that were throttled for at least 1 s, most recently within the last 10 s.</summary>
     public IReadOnlyList<ThrottleDocument> Throttles
     {
         get => field ?? [];
@@ -130,7 +130,7 @@ public sealed record WaitingWorkDocument
 
     /// <summary>
     /// The grain type and method, or the class of a request and the members that it waits for. Only members of the
-    /// cluster get this value.
+    /// cluster can see this value.
     /// </summary>
     public string? Name { get; init; }
 }
@@ -157,19 +157,19 @@ public sealed record StateStorageDocument
     /// </summary>
     public IReadOnlyDictionary<string, long>? MemberBytes { get; init; }
 
-    /// <summary>From how many of <see cref="MemberBytes"/> on a member finds the state full. Null outside a federation.</summary>
+    /// <summary>Each member's quota for <see cref="MemberBytes"/>, in bytes. Null outside a federation.</summary>
     public long? MemberLimitBytes { get; init; }
 
     /// <summary>About how many of <see cref="SizeBytes"/> are call ids and their results. Null without replicated grains.</summary>
     public long? CallIdBytes { get; init; }
 
     /// <summary>
-    /// Where <see cref="CallIdBytes"/> will level off at the rate of about the last ten minutes. It is too low for 10 s
+    /// The projected plateau of <see cref="CallIdBytes"/>, at the rate of about the last ten minutes. Too low for 10 s
     /// after a restart or a new epoch. Null without replicated grains.
     /// </summary>
     public long? CallIdForecastBytes { get; init; }
 
-    /// <summary>The id of a client without a name that has used half of its room for call ids. Null if none is known.</summary>
+    /// <summary>The id of an unnamed client that has used half of its call id quota. Null if none is known.</summary>
     public string? ClientNearCallIdLimit { get; init; }
 
     /// <summary>
@@ -218,7 +218,7 @@ public sealed record LedgerDocument
     /// <summary>The index of the oldest retained entry.</summary>
     public required long First { get; init; }
 
-    /// <summary>How many bytes the retained entries take.</summary>
+    /// <summary>The size of the retained entries, in bytes.</summary>
     public required long SizeBytes { get; init; }
 
     /// <summary>
@@ -232,10 +232,10 @@ public sealed record LedgerDocument
 [Experimental("PBFT902")]
 public sealed record PeerHealthDocument
 {
-    /// <summary>The <see cref="State"/> of a peer that counts for a quorum.</summary>
+    /// <summary>The <see cref="State"/> of a peer that counts towards a quorum.</summary>
     public const string Available = "Available";
 
-    /// <summary>The <see cref="State"/> of a peer from which nothing has come lately.</summary>
+    /// <summary>The <see cref="State"/> of a peer from which no message has arrived recently.</summary>
     public const string Silent = "Silent";
 
     /// <summary>
@@ -272,16 +272,16 @@ public sealed record PeerHealthDocument
 
     /// <summary>
     /// Describes a problem with the TLS connection to the peer, or is null. Only a federation (independent silos with
-    /// one replica each) has such connections, and only the organisations that run its replicas get this value.
+    /// one replica each) has such connections, and only the organisations that run its replicas can see this value.
     /// </summary>
     public string? LinkProblem { get; init; }
 }
 
-/// <summary>The disk that has a replica's journal.</summary>
+/// <summary>The disk that stores a replica's journal.</summary>
 [Experimental("PBFT902")]
 public sealed record DiskHealthDocument
 {
-    /// <summary>The bytes that the silo can still write; null if the system does not say.</summary>
+    /// <summary>The free space in bytes. Null if the operating system does not report it.</summary>
     public long? AvailableBytes { get; init; }
 
     /// <summary>The size of the disk in bytes. Null if the operating system does not report the size.</summary>
@@ -297,7 +297,7 @@ public sealed record DiskHealthDocument
     public double FlushWaitSeconds { get; init; }
 }
 
-/// <summary>A checkpoint at which a replica had another state than a quorum.</summary>
+/// <summary>A checkpoint at which a replica's state differed from that of a quorum.</summary>
 [Experimental("PBFT902")]
 public sealed record DivergenceDocument
 {
@@ -306,7 +306,7 @@ public sealed record DivergenceDocument
 
     /// <summary>
     /// The first grains or keys that differed, separated by commas. Null until the replica has fetched the quorum's
-    /// state. Only members of the cluster get this value.
+    /// state. Only members of the cluster can see this value.
     /// </summary>
     public string? Names { get; init; }
 }

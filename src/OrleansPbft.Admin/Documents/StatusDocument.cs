@@ -67,9 +67,9 @@ public sealed record StatusDocument
     /// replica accuses another of misbehaving, the number is lowered by one, because one of the two is faulty.
     /// </summary>
     /// <remarks>
-    /// If <see cref="Replicas"/> has the report of only one replica of the cluster, this is that replica's estimate, or
+    /// If <see cref="Replicas"/> contains only one replica's report, the value is that replica's estimate, or
     /// null if that replica is not running. The value is also null if too few ready replicas have answered for a
-    /// quorum, but those that did not answer could complete one. They may be down, or only out of the asker's reach.
+    /// quorum, but those that did not answer could complete one. They may be down, or only unreachable from here.
     /// </remarks>
     public int? FaultTolerance
     {
@@ -95,7 +95,7 @@ public sealed record StatusDocument
     /// </summary>
     public IReadOnlyList<int> SafeToStop => [.. Replicas.Where(IsSafeToStop).Select(static replica => replica.Id)];
 
-    /// <summary>How many replicas did not answer. Those of a local cluster are never out of reach.</summary>
+    /// <summary>How many replicas did not answer. A local cluster's replicas never count as unreachable.</summary>
     internal int Unanswered =>
         Replicas.Count(static replica =>
             replica
@@ -103,7 +103,7 @@ public sealed record StatusDocument
                     or { State: ReplicaStatusDocument.Silent, Member: not null }
         );
 
-    /// <summary>True if f + 1 replicas say that they are ready. At least one of them is correct, and has a quorum.</summary>
+    /// <summary>True if f + 1 replicas report being ready. At least one is correct and reaches a quorum.</summary>
     internal bool IsConfirmedWorking => Ready.Count() > F;
 
     /// <summary>
@@ -182,7 +182,7 @@ public sealed record ReplicaStatusDocument
 
     /// <summary>
     /// The <see cref="State"/> of a silo that runs no replica under the cluster configuration that it knows.
-    /// <see cref="HaltedBecause"/> says why.
+    /// <see cref="HaltedBecause"/> gives the reason.
     /// </summary>
     public const string Inactive = "Inactive";
 
@@ -228,7 +228,7 @@ public sealed record ReplicaStatusDocument
     public required long StableCheckpoint { get; init; }
 
     /// <summary>
-    /// The digest of its state after <see cref="LastExecuted"/>, 64 hexadecimal digits. Empty if it is not known, as
+    /// The digest of the state after <see cref="LastExecuted"/>, 64 hexadecimal digits. Empty if it is not known, as
     /// after a halt or during a repair.
     /// </summary>
     public required string StateDigest { get; init; }
@@ -293,7 +293,7 @@ public sealed record ReplicaStatusDocument
     /// </summary>
     public string? Program { get; init; }
 
-    /// <summary>True if the replica is silent because no active silo of the asked silo's Orleans cluster has it.</summary>
+    /// <summary>True if the replica is silent because no active silo in the Orleans cluster hosts it.</summary>
     public bool HasNoSilo { get; init; }
 }
 

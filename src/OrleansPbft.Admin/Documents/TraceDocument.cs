@@ -77,7 +77,7 @@ public sealed record TraceDocument
 
     /// <summary>
     /// The name of the batch's first operation, such as <c>KeyValueStore.Put</c> or <c>Account.Deposit</c>; null if
-    /// there is none. It has no key and no arguments, which may be confidential.
+    /// there is none. The name omits the key and the arguments, which may be confidential.
     /// </summary>
     public string? Operation { get; init; }
 
@@ -180,7 +180,7 @@ public sealed record TraceMessageDocument
     public const string Unseen = "unseen";
 
     /// <summary>
-    /// How long a message may be on its way before it is called missing, in microseconds. If it arrives later, it is no
+    /// How long a message may be in transit before it is marked missing, in microseconds. If it arrives later, it is no
     /// longer missing.
     /// </summary>
     internal const long GraceUs = 100_000;

@@ -24,7 +24,7 @@ public sealed record TraceListDocument
 
     /// <summary>Asks a silo for the newest traces it keeps.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
-    /// <param name="limit">The most traces to list.</param>
+    /// <param name="limit">The maximum number of traces.</param>
     /// <param name="cancellationToken">Cancels the request.</param>
     /// <returns>The summaries of the traces, newest first.</returns>
     /// <exception cref="PbftRefusedException">

@@ -19,13 +19,13 @@ internal sealed class ClientListClient(IPbftClient client)
     /// <summary>Lists a key that an authority has named, unless it is listed already or the cluster has no list.</summary>
     /// <inheritdoc cref="ChangeAsync"/>
     public static async Task AllowNamedAsync(
-        PbftClient authority,
+        IPbftClient authority,
         KeyConsent consent,
         string name,
         CancellationToken cancellationToken
     )
     {
-        if (!authority.Cluster.Services.Contains(IClientList.ServiceName))
+        if (authority.Signer.Cluster?.Services.Contains(IClientList.ServiceName) != true)
             return;
         var list = new ClientListClient(authority);
         var label = Domain.IsRole(name) ? name : $"{consent.Client}"; // the list cannot hold each name of a moved user
@@ -37,6 +37,6 @@ internal sealed class ClientListClient(IPbftClient client)
     public async Task<ListedEntry[]> ChangeAsync(ClientCommand change, CancellationToken cancellationToken) =>
         Decode(await _service.SubmitAsync([change.Encode()], cancellationToken));
 
-    private static ListedEntry[] Decode(BundleOutcome outcome) =>
+    private static ListedEntry[] Decode(BundleAnswer outcome) =>
         ServiceJson.Decode<ListedEntry[]>(PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span);
 }

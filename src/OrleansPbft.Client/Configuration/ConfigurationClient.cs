@@ -34,7 +34,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     /// <param name="createKey">
     /// Creates the new key. Called at most once, after an ordered read has shown that the cluster has a quorum.
     /// </param>
-    /// <param name="sign">Makes the command for an epoch, the new key and the agreed time.</param>
+    /// <param name="sign">Creates the command for an epoch, the new key and the agreed time.</param>
     public async Task RenewVotingKeyAsync(
         string member,
         Func<Task<ProvenKey>> createKey,
@@ -44,7 +44,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     {
         var record = await SubmitAsync(new ReadMember(member), cancellationToken);
         if (record.FindRenewalObstacle(TimeOf(record)) is { } obstacle)
-            throw new PbftOperationException(ExecutionStatus.Rejected, obstacle);
+            throw new PbftOperationException(ExecutionStatus.Rejected, obstacle.ToString());
         var next = await createKey();
         while (true)
         {
@@ -73,7 +73,7 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     public async Task<SequenceNumber> RequestCheckpointAsync(string member, CancellationToken cancellationToken) =>
         (await _service.SubmitAsync([new RequestCheckpoint(member).Encode()], cancellationToken)).Sequence;
 
-    private static MemberRecord Decode(BundleOutcome outcome)
+    private static MemberRecord Decode(BundleAnswer outcome)
     {
         try
         {

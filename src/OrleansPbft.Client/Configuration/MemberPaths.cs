@@ -1,7 +1,7 @@
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The HTTP paths at which a silo takes commands from its operator, such as a request for a backup file.
+/// The HTTP paths at which a silo accepts commands from its operator, such as a request for a backup file.
 /// </summary>
 internal static class MemberPaths
 {

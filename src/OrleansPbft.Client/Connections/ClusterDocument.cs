@@ -38,7 +38,7 @@ public sealed record ClusterDocument
     public required int MaxOperationsPerRequest { get; init; }
 
     /// <summary>
-    /// The digest of the other settings that all replicas share, in 64 hexadecimal digits. Null stands for zeroes.
+    /// The digest of the other settings that all replicas share, in 64 hexadecimal digits. Null means all zeroes.
     /// </summary>
     public string? Parameters { get; init; }
 

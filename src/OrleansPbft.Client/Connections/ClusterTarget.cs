@@ -13,12 +13,13 @@ internal interface IClusterGateway
 }
 
 /// <summary>
-/// Where a client's cluster is, and which key signs. Every connection of an application or the console begins here. It
-/// goes to silos that each reach all replicas, through Orleans, or to every replica that a federation's folder lists.
+/// Resolves a client's options to a cluster and a signing key. Every connection of an application or the console begins
+/// here. A client connects to silos that forward to all replicas, or through Orleans, or directly to each replica of a
+/// federation.
 /// </summary>
 internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 {
-    private readonly Uri[] _silos = [.. (options.Endpoint?.Split(',') ?? []).Select(ParseSilo)];
+    private readonly Uri[] _silos = [.. options.Endpoints.Select(RequireHttp)];
     private KeyPair? _ownKey;
 
     public PbftClientOptions Options => options;
@@ -51,7 +52,7 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 
     private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 
-    public static ClusterTarget Silo(Uri silo) => new(new() { Endpoint = silo.AbsoluteUri });
+    public static ClusterTarget Silo(Uri silo) => new(new() { Endpoints = [silo] });
 
     /// <summary>Checks and copies an application's options, and loads its key. Only such a target needs disposal.</summary>
     /// <exception cref="ArgumentException">The options are invalid. No file has been created.</exception>
@@ -60,9 +61,9 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
         ArgumentNullException.ThrowIfNull(options);
         if (options.Problems() is { Count: > 0 } problems)
             throw new ArgumentException(string.Join(' ', problems), nameof(options));
-        if (options is { Endpoint: null, Folder: null, Gateway: null })
+        if (options is { Endpoints: [], Folder: null, Gateway: null })
             throw new ArgumentException(
-                "Say where the cluster is: set PbftClientOptions.Endpoint or Folder, or call UseOrleans.",
+                "Say where the cluster is: set PbftClientOptions.Endpoints or Folder, or call UseOrleans.",
                 nameof(options)
             );
         var target = new ClusterTarget(options with { Transport = options.Transport with { } }) { Host = host };
@@ -71,6 +72,10 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
         target._ownKey = options.Key is null ? target.CreateKeys() : null;
         return target;
     }
+
+    /// <summary>Compares the options, and their lists of endpoints by content.</summary>
+    public bool HasSameOptions(ClusterTarget other) =>
+        _silos.SequenceEqual(other._silos) && options with { Endpoints = other.Options.Endpoints } == other.Options;
 
     /// <summary>Gets <see cref="Cluster"/>, or else asks a silo.</summary>
     public async Task<ClusterInfo> DescribeAsync(CancellationToken cancellationToken) =>
@@ -182,11 +187,11 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 
     public void Dispose() => _ownKey?.Dispose();
 
-    private static Uri ParseSilo(string address) =>
-        Uri.TryCreate(address.Trim(), UriKind.Absolute, out var uri) && uri.Scheme is "http" or "https"
-            ? uri
+    private static Uri RequireHttp(Uri address) =>
+        address is { IsAbsoluteUri: true, Scheme: "http" or "https" }
+            ? address
             : throw new ArgumentException(
-                $"The Endpoint '{address}' is no address such as http://127.0.0.1:5080. For a client folder, set Folder instead."
+                $"The endpoint '{address}' is not an HTTP address such as http://127.0.0.1:5080. For a client folder, set Folder instead."
             );
 
     private static string Existing(string path) =>
@@ -195,5 +200,5 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
     private static string DescribeMissing(string path) =>
         $"The folder {Path.GetDirectoryName(Path.GetFullPath(path))} has no {Path.GetFileName(path)}. "
         + "Name the folder of a client or a member, such as cluster/client. "
-        + $"'{LaunchCommands.Console} keys client' makes a client's folder.";
+        + $"'{LaunchCommands.Console} keys client' creates a client's folder.";
 }

@@ -58,7 +58,7 @@ internal sealed class EpochFollower : IAsyncDisposable
         ProvenKey is not { } proven || keys.PublicKey == proven
             ? new(this, keys, options, _time)
             : throw new ArgumentException(
-                "This connection has another key. Make a connection for each key.",
+                "This connection uses a different client key. Create one connection for each key.",
                 nameof(keys)
             );
 

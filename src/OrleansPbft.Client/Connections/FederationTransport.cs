@@ -9,7 +9,7 @@ namespace OrleansPbft.Client;
 /// <summary>Connects to every replica of a federation. No single replica is trusted.</summary>
 /// <remarks>
 /// The transport counts as connected while f + 1 replicas are connected, because an accepted answer needs that many
-/// replies. A client is told that it is not on the access list only when a quorum of replicas says so.
+/// replies. The transport reports that a client is not on the access list only when a quorum of replicas reports that.
 /// </remarks>
 internal sealed class FederationTransport(
     EpochFollower follower,
@@ -22,13 +22,13 @@ internal sealed class FederationTransport(
     private readonly ImmutableArray<WebSocketClientTransport> _replicas =
     [
         .. cluster
-            .Cluster.All.ToIndexes()
+            .Size.All.ToIndexes()
             .Select(i => new WebSocketClientTransport(new(i), cluster, keys.Certificate, options, time)
             {
                 Follower = follower,
             }),
     ];
-    private readonly int _weakQuorum = cluster.Cluster.WeakQuorum;
+    private readonly int _weakQuorum = cluster.Size.WeakQuorum;
     private volatile bool _isClosed;
 
     /// <summary>Prepares a connection that follows the federation from the newest epoch in a trusted cluster file.</summary>

@@ -35,7 +35,7 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
     public static PinnedTls Of(Member member, PublicKey? pin, string holder, X509Certificate2? own, MemberDial? dial) =>
         new(pin, holder, own) { Dial = dial is null ? null : token => dial(member, token) };
 
-    /// <summary>Makes an HTTP handler for one connection. The caller disposes it.</summary>
+    /// <summary>Creates an HTTP handler for one connection. The caller disposes it.</summary>
     public SocketsHttpHandler CreateHandler(TimeSpan connectTimeout)
     {
         var handler = TlsPolicy.CreatePinnedHandler(CreateOptions(host: null), connectTimeout);
@@ -46,7 +46,7 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
         return handler;
     }
 
-    /// <summary>Makes the options of one handshake.</summary>
+    /// <summary>Creates the options of one handshake.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>
     public SslClientAuthenticationOptions CreateOptions(string? host)
     {
@@ -54,7 +54,7 @@ internal sealed class PinnedTls(PublicKey? pin, string holder, X509Certificate2?
         return TlsPolicy.CreateClientOptions(host, _own, Accepts);
     }
 
-    /// <summary>Says in whole sentences why the last attempt to connect has failed.</summary>
+    /// <summary>Explains in full sentences why the last attempt to connect has failed.</summary>
     public string Describe(Exception failure)
     {
         var text = $"{holder} cannot be reached: {failure.GetBaseException().Message.TrimEnd('.')}.";

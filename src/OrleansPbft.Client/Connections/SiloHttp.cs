@@ -27,19 +27,19 @@ internal static class SiloHttp
         set => CurrentToken.Value = value;
     }
 
-    /// <summary>Makes a handler for the HTTP API. The caller disposes it.</summary>
+    /// <summary>Creates a handler for the HTTP API. The caller disposes it.</summary>
     /// <param name="timeout">The caller's time-out for connecting, if that is not 10 s.</param>
     public static SocketsHttpHandler CreateHandler(TimeSpan? timeout = null) =>
         Dialer.Configure(TlsPolicy.CreateApiHandler(), timeout ?? GetTimeout);
 
-    /// <summary>Makes a request that only the silo's operator may send.</summary>
+    /// <summary>Creates a request that only the silo's operator may send.</summary>
     public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>
         new(method, new Uri(endpoint, path))
         {
             Headers = { Authorization = Token is { } token ? new("Bearer", token) : null },
         };
 
-    /// <summary>Gets a document that is open to everybody. The silo does not get the token.</summary>
+    /// <summary>Gets a document that is open to everybody. The silo is not sent the token.</summary>
     /// <exception cref="PbftConnectionException">The endpoint cannot be reached, or is not a silo.</exception>
     public static async Task<byte[]> GetPublicAsync(
         Uri endpoint,
@@ -83,7 +83,7 @@ internal static class SiloHttp
     public static async Task<T> GetAsync<T>(Uri endpoint, string path, JsonTypeInfo<T> type, CancellationToken stop) =>
         Read(await AskAsync(HttpMethod.Get, endpoint, path, json: null, stop), type, endpoint, path);
 
-    /// <summary>Makes the exception for an answer that is not a success.</summary>
+    /// <summary>Creates the exception for an answer that is not a success.</summary>
     public static async Task<PbftException> RefusalAsync(
         HttpResponseMessage response,
         Uri endpoint,
@@ -130,7 +130,7 @@ internal static class SiloHttp
     {
         try
         {
-            return JsonSerializer.Deserialize(body, type) ?? throw new JsonException("It is null.");
+            return JsonSerializer.Deserialize(body, type) ?? throw new JsonException("The JSON value is null.");
         }
         catch (JsonException e)
         {
@@ -164,7 +164,7 @@ internal static class SiloHttp
     /// <remarks>.NET 10 does not wrap the socket's error if the connection is reset just after it was made.</remarks>
     public static bool IsConnectionFailure(Exception failure) => failure is HttpRequestException or SocketException;
 
-    /// <summary>The exception for a request to the HTTP API that got no valid answer.</summary>
+    /// <summary>The exception for a request to the HTTP API that received no valid answer.</summary>
     public static PbftConnectionException Failure(string message, Exception? cause = null) =>
         new(message, mayHaveExecuted: false, cause);
 
@@ -181,7 +181,7 @@ internal static class SiloHttp
     }
 }
 
-/// <summary>The members of a silo's problem details (RFC 9457) that clients read.</summary>
+/// <summary>The properties of a silo's problem details (RFC 9457) that clients read.</summary>
 /// <param name="Code">The machine-readable kind of error.</param>
 /// <param name="Detail">The error message.</param>
 internal sealed record ProblemDocument(string? Code, string? Detail);

@@ -9,14 +9,14 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reaches all replicas of a cluster over one WebSocket to one silo, which relays the messages. Many clients can share
-/// the WebSocket.
+/// Reaches all replicas of a cluster over one WebSocket to one silo, which forwards the messages. Many clients can
+/// share the WebSocket.
 /// </summary>
 /// <remarks>
 /// The transport connects when there is something to send. After a failure, it reconnects with exponential backoff as
 /// long as any client is waiting for a reply. A connection is dead if nothing arrives for
-/// <see cref="WebSocketTransportOptions.MaxSilence"/>. The silo sends keep-alives unasked, because a ping would wait
-/// behind large requests, and while the silo throttles this client.
+/// <see cref="WebSocketTransportOptions.MaxSilence"/>. The silo sends unsolicited keep-alives, because a ping would be
+/// delayed behind large requests, or while the silo throttles this client.
 /// </remarks>
 internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposable
 {
@@ -55,7 +55,7 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     private volatile TransportState _state;
     private volatile string? _problem;
 
-    /// <summary>Makes a transport. It connects when something is sent.</summary>
+    /// <summary>Creates a transport. It connects when something is sent.</summary>
     /// <exception cref="ArgumentException">The address does not begin with http or https.</exception>
     public WebSocketClientTransport(
         Uri endpoint,
@@ -67,11 +67,11 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         _silos = [.. _options.OtherSilos.Prepend(endpoint).Select(silo => (silo.ToString(), AddressOf(silo, cluster)))];
-        _reached = cluster.Cluster.All;
+        _reached = cluster.Size.All;
     }
 
     /// <summary>
-    /// Makes a transport to one replica of a federation, over TLS that accepts only that replica's key.
+    /// Creates a transport to one replica of a federation, over TLS that accepts only that replica's key.
     /// </summary>
     /// <param name="certificate">
     /// The client's TLS certificate, which tells the replica whose replies to send over this connection. The caller
@@ -271,8 +271,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
         catch (WebSocketException failure)
         {
-            // If the silo serves a different cluster than this client expects, the transport closes for good. A replica
-            // of a federation is retried instead, because its operator may restart it with the right configuration.
+            // If the silo serves a different cluster than this client expects, the transport closes permanently. A
+            // replica of a federation is retried instead, because its operator may restart it with the right
+            // configuration.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
             SetProblem(
                 _tls is null
@@ -296,12 +297,12 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         status switch
         {
             HttpStatusCode.MisdirectedRequest =>
-                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Restart the program that connects to it, or let that program make a new client.",
+                $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Restart the program that connects to it, or let that program create a new client.",
             HttpStatusCode.ServiceUnavailable =>
                 $"The silo at {Name} accepts no more connections now. Try again later.",
             HttpStatusCode.Conflict =>
                 $"The silo at {Name} has only one replica of a federation, and one replica alone cannot be trusted. "
-                    + "Connect to all of them with a client's folder, such as cluster/client: in a program set Folder instead of Endpoint, and in the console use --config.",
+                    + "Connect to all of them with a client's folder, such as cluster/client: in a program set Folder instead of Endpoints, and in the console use --config.",
             HttpStatusCode.Gone =>
                 $"The silo at {Name} has left epoch {_membership.Epoch}, but no valid certificate of the next epoch arrived in time. Try again.",
             HttpStatusCode.BadRequest => DescribeOtherProtocol(),

@@ -1,9 +1,11 @@
+using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
 /// <summary>The time-outs and limits of a client's sockets: <see cref="PbftClientOptions.Transport"/>.</summary>
+[Experimental(Preview.Id)]
 public sealed record WebSocketTransportOptions
 {
     /// <summary>
@@ -31,8 +33,8 @@ public sealed record WebSocketTransportOptions
     public TimeSpan MaxReconnectAfter { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long nothing may arrive before the client gives up a connection, and opens another. A silo sends something
-    /// every second, also while it is busy.
+    /// How long a connection may stay silent before the client closes it and reconnects. A silo sends a keep-alive
+    /// every second, even while it is busy.
     /// </summary>
     /// <value>
     /// 5 s by default. The value must be 2 s to 1 h, and should be far below <see cref="PbftClientOptions.RequestTimeout"/>.

@@ -1,6 +1,6 @@
 namespace OrleansPbft;
 
-/// <summary>How much of the state the call ids take. It is only for reports, and differs between replicas.</summary>
+/// <summary>How much of the state the call ids occupy. Used only for reports, and differs between replicas.</summary>
 internal sealed record CallIdUsage
 {
     private const double WindowSeconds = 600; // of the moving average
@@ -8,7 +8,7 @@ internal sealed record CallIdUsage
 
     public long Bytes { get; init; }
 
-    /// <summary>The last client without a name that has used half of its room; null for none.</summary>
+    /// <summary>The last client without a name that has used half of its allowance; null for none.</summary>
     public ClientId? ClientNearLimit { get; init; }
 
     private (double Bytes, Instant At) Average { get; init; }

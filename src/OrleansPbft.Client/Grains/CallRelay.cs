@@ -7,13 +7,13 @@ using OrleansPbft.Security;
 namespace OrleansPbft;
 
 /// <summary>
-/// Submits the calls that users have signed, and gets their receipts. Thread-safe. Use one instance for all calls,
+/// Submits the calls that users have signed, and fetches their receipts. Thread-safe. Use one instance for all calls,
 /// because concurrent calls share the signatures of their receipts.
 /// </summary>
 /// <remarks>
-/// Each submitted token takes the server's share of the replicas' time, and room in the ledger. So the relay refuses
-/// wrong signatures and strangers itself, and allows each signer 16 calls at a time. A token that comes again and again
-/// is submitted ever more rarely, and meanwhile gets the receipt of its last submission.
+/// Each token is charged to the server's share of the replicas' time, and occupies ledger space. The relay therefore
+/// rejects invalid signatures and unknown signers, and allows 16 concurrent calls per signer. A repeated token is
+/// resubmitted with exponential backoff. In between, the relay returns the receipt of the last submission.
 /// </remarks>
 public sealed class CallRelay : ICallRelay
 {
@@ -33,7 +33,7 @@ public sealed class CallRelay : ICallRelay
     /// <param name="client">The server's client. It needs a name in the signers' domain, and should have no <see cref="UserGrant"/>.</param>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     /// <exception cref="ArgumentException">The client is null, or the cluster has no replicated grains.</exception>
-    public CallRelay(PbftClient client)
+    public CallRelay(IPbftClient client)
         : this(client ?? throw new ArgumentNullException(nameof(client)), client.Id) { }
 
     internal CallRelay(IPbftClient client, ClientId id, TimeProvider? time = null)
@@ -87,7 +87,7 @@ public sealed class CallRelay : ICallRelay
                 throw new PbftRefusedException(
                     (int)HttpStatusCode.TooManyRequests,
                     "busy",
-                    $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one has ended."
+                    $"This key has {MaxCallsOfSigner} calls under way. Send the token again when one of them has completed."
                 );
             var index = _backoff.FindRecent(digest, signed.ExpiresAt) ?? await RecordAsync(signed, token, digest);
             return await _receipts.GetAsync(index, CancellationToken.None);

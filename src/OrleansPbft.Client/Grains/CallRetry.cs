@@ -2,7 +2,7 @@ using System.Net;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Ends a call that has an id with the outcome of that id, or with a <see cref="PbftOutcomeUnknownException"/>.</summary>
+/// <summary>Retries a call until its outcome is known, or throws <see cref="PbftOutcomeUnknownException"/>.</summary>
 internal static class CallRetry
 {
     /// <summary>No attempt begins later than this after the first, because it is the shortest retention of ids.</summary>
@@ -15,8 +15,8 @@ internal static class CallRetry
         TimeSpan.FromSeconds(5),
     ];
 
-    /// <summary>Makes attempts until one gets a final answer, or until another attempt is not worth waiting for.</summary>
-    /// <param name="id">Null for a call that is not safe to repeat. It gets one attempt.</param>
+    /// <summary>Retries until an attempt has a final result, or until further attempts are not worthwhile.</summary>
+    /// <param name="id">Null for a call that is not safe to repeat. It is attempted once.</param>
     public static Task<T> RunAsync<T>(
         string? id,
         Func<Task<T>> attempt,
@@ -66,7 +66,7 @@ internal static class CallRetry
         {
             PbftOutcomeUnknownException => IsTransient(failure.InnerException),
             PbftOperationException refused => refused.Status == ExecutionStatus.NotExecuted,
-            PbftRefusedException refused => refused.Status == (int)HttpStatusCode.TooManyRequests,
+            PbftRefusedException refused => refused.StatusCode == (int)HttpStatusCode.TooManyRequests,
             InvalidDataException => false, // a relay was caught lying
             ArgumentException
             or PbftIndexNotReadyException

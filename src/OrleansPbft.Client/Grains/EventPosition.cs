@@ -11,18 +11,33 @@ namespace OrleansPbft;
 /// precedes all events.
 /// </summary>
 /// <remarks>
-/// Resume only after a position that the same grain type or stream has given you. Other positions are refused with a
-/// <see cref="PbftEventsExpiredException"/>, as are those of events that a recovery has lost.
+/// Resume only after a position that the same grain type or stream has delivered. Any other position causes a
+/// <see cref="PbftEventsExpiredException"/>, as does that of an event lost in a disaster recovery.
 /// </remarks>
-/// <param name="Sequence">The sequence number of the batch.</param>
-/// <param name="Operation">The index of the operation in that batch, from 0.</param>
-/// <param name="Index">
-/// Orders the events of that operation. The indexes may have gaps. They begin at a pseudo-random number, so that
-/// another cluster, or this cluster after a restore, has other positions.
-/// </param>
 [JsonConverter(typeof(Converter))]
-public readonly record struct EventPosition(long Sequence, int Operation, int Index) : IComparable<EventPosition>
+public readonly record struct EventPosition : IComparable<EventPosition>
 {
+    private readonly long _sequence; // the fields of this type are part of the stored format
+
+    internal EventPosition(SequenceNumber sequence, int operation, int index)
+    {
+        _sequence = sequence.Value;
+        Operation = operation;
+        Index = index;
+    }
+
+    /// <summary>The sequence number of the batch.</summary>
+    public SequenceNumber Sequence => new(_sequence);
+
+    /// <summary>The index of the operation in that batch, from 0.</summary>
+    public int Operation { get; internal init; }
+
+    /// <summary>
+    /// Orders the events of that operation. The indexes may have gaps. They begin at a pseudo-random number, so that
+    /// another cluster, or this cluster after a restore, has other positions.
+    /// </summary>
+    public int Index { get; internal init; }
+
     /// <summary>Returns true if <paramref name="left"/> is earlier than <paramref name="right"/>.</summary>
     public static bool operator <(EventPosition left, EventPosition right) => left.CompareTo(right) < 0;
 
@@ -41,7 +56,7 @@ public readonly record struct EventPosition(long Sequence, int Operation, int In
     public static EventPosition Parse(string text) =>
         TryParse(text, out var position)
             ? position
-            : throw new FormatException("The position of an event has three numbers, such as 128.3.0.");
+            : throw new FormatException("An event position must consist of three numbers, such as 128.3.0.");
 
     /// <summary>Tries to parse the format of <see cref="ToString"/>, such as <c>128.3.0</c>.</summary>
     /// <returns>True if the text is valid. Otherwise <paramref name="position"/> is the default value.</returns>
@@ -58,7 +73,7 @@ public readonly record struct EventPosition(long Sequence, int Operation, int In
             return false;
         }
 
-        position = new(sequence, operation, index);
+        position = new(new(sequence), operation, index);
         return true;
     }
 
@@ -68,13 +83,14 @@ public readonly record struct EventPosition(long Sequence, int Operation, int In
 
     /// <summary>Formats the position for display or storage.</summary>
     /// <returns>The three numbers separated by dots, such as <c>128.3.0</c>.</returns>
-    public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Sequence}.{Operation}.{Index}");
+    public override string ToString() =>
+        string.Create(CultureInfo.InvariantCulture, $"{Sequence.Value}.{Operation}.{Index}");
 
     /// <summary>
     /// Formats the position with leading zeros, so that the texts sort in the same order as the positions.
     /// </summary>
     internal string ToSortable() =>
-        string.Create(CultureInfo.InvariantCulture, $"{Sequence:D19}.{Operation:D10}.{Index:D10}");
+        string.Create(CultureInfo.InvariantCulture, $"{Sequence.Value:D19}.{Operation:D10}.{Index:D10}");
 
     internal sealed class Converter : JsonConverter<EventPosition>
     {
@@ -85,7 +101,7 @@ public readonly record struct EventPosition(long Sequence, int Operation, int In
         ) =>
             TryParse(reader.GetString(), out var position)
                 ? position
-                : throw new JsonException("That is no position of an event.");
+                : throw new JsonException("The value is not an event position.");
 
         public override void Write(Utf8JsonWriter writer, EventPosition value, JsonSerializerOptions options) =>
             writer.WriteStringValue(value.ToString());

@@ -15,11 +15,12 @@ namespace OrleansPbft.Client;
 /// </param>
 /// <param name="Call">The method's name or alias.</param>
 /// <param name="Args">
-/// As in JSON-RPC, an object by the names of the parameters, or an array. A grain reference sends names, because the
-/// replicas may have another version of the method.
+/// As in JSON-RPC, an object keyed by parameter name, or an array. A grain reference sends names, because the replicas
+/// may have another version of the method.
 /// </param>
 /// <param name="Id">
-/// An optional idempotency key. A client that repeats a call with the same id before that expires gets the first result again.
+/// An optional idempotency key. A client that repeats a call with the same id before the id expires receives the first
+/// result again.
 /// </param>
 /// <param name="User">
 /// The signed-in user on whose behalf a client, such as a web server, calls; null if the client calls for itself.
@@ -35,11 +36,11 @@ internal sealed record GrainCall(
 )
 {
     /// <summary>The name of the service that runs replicated grains.</summary>
-    public const string Service = "Grains";
+    public const string Service = PbftServices.Grains;
 
     public const int MaxIdChars = 200;
 
-    /// <summary>Says why a text cannot be a call's id; null if it can.</summary>
+    /// <summary>Explains why a text cannot be a call's id; null if it can.</summary>
     public static string? FindIdProblem(string id) =>
         id.Length is > 0 and <= MaxIdChars ? null : $"The id of a call has 1 to {MaxIdChars} characters.";
 

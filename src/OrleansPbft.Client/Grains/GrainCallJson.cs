@@ -6,8 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reads and writes a <see cref="GrainCall"/> as strictly as <see cref="JsonSerializer"/> would. The arguments stay
-/// bytes. Only their syntax is checked here, and their codecs refuse the rest, such as a member that is there twice.
+/// Reads and writes a <see cref="GrainCall"/> as strictly as <see cref="JsonSerializer"/> would. The arguments remain
+/// raw JSON. Only their syntax is checked here. Their codecs reject other errors, such as a duplicate property.
 /// </summary>
 internal sealed class GrainCallJson : JsonConverter<GrainCall>
 {

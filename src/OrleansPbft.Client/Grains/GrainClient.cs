@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The result of a call, with the fields of its <see cref="BundleOutcome"/>.</summary>
+/// <summary>The result of a call, with the fields of its <see cref="BundleAnswer"/>.</summary>
 internal readonly record struct GrainAnswer(
     ReadOnlyMemory<byte> Json,
     View View,
@@ -62,8 +62,8 @@ internal sealed class GrainClient(IPbftClient client)
         }
     }
 
-    /// <summary>Has the cluster run up to so many due items of scheduled work.</summary>
-    public Task<BundleOutcome> PollAsync(int items, CancellationToken cancellationToken) =>
+    /// <summary>Sends a scheduler poll, which runs at most that many due items of scheduled work.</summary>
+    public Task<BundleAnswer> PollAsync(int items, CancellationToken cancellationToken) =>
         _service.SubmitAsync([.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], cancellationToken);
 
     public async Task<GrainHistoryPage> ReadHistoryAsync(
@@ -82,7 +82,7 @@ internal sealed class GrainClient(IPbftClient client)
     public static (string Message, string? Details) SplitDetails(string reason) =>
         reason.Split(DetailsSeparator, 2) is [var message, var details] ? (message, details) : (reason, null);
 
-    /// <summary>Makes the exception for a refusal that has details (see <see cref="SplitDetails"/>).</summary>
+    /// <summary>Creates the exception for a refusal that has details (see <see cref="SplitDetails"/>).</summary>
     public static PbftException ToException(ExecutionStatus status, string message, string details)
     {
         var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
@@ -147,7 +147,7 @@ internal sealed class GrainClient(IPbftClient client)
         List<ClientInfo> all = [];
         while (
             await ReadAsync<ClientInfo[]>(
-                GrainCall.ListClients(all is [.., var last] ? last.Id : ""),
+                GrainCall.ListClients(all is [.., var last] ? $"{last.Id}" : ""),
                 cancellationToken
             )
                 is [_, ..] page
@@ -159,7 +159,7 @@ internal sealed class GrainClient(IPbftClient client)
     /// <summary>
     /// Streams pages of events until cancelled. At least f + 1 replicas agree on each page. A page may be empty.
     /// </summary>
-    /// <exception cref="PbftEventsExpiredException">The position is too old, or of another history.</exception>
+    /// <exception cref="PbftEventsExpiredException">The position is too old, or the log never contained it.</exception>
     public async IAsyncEnumerable<EventPage> WatchAsync(
         string log,
         string? key,

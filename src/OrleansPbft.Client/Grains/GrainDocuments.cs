@@ -8,50 +8,93 @@ using System.Text.Json.Serialization;
 namespace OrleansPbft;
 
 /// <summary>One page of the keys of the existing grains of one type, sorted by their UTF-8 bytes.</summary>
-/// <param name="Keys">The keys. If the keys are long, a page may have fewer keys than requested.</param>
-/// <param name="Next">What to pass as <c>after</c> for the next page; null if this is the last one.</param>
-public sealed record KeyPage(IReadOnlyList<string> Keys, string? Next);
+public sealed record KeyPage
+{
+    [JsonConstructor]
+    internal KeyPage(IReadOnlyList<string> keys, string? next)
+    {
+        Keys = keys;
+        Next = next;
+    }
+
+    /// <summary>The keys. If the keys are long, a page may have fewer keys than requested.</summary>
+    public IReadOnlyList<string> Keys { get; internal init; }
+
+    /// <summary>The value to pass as <c>after</c> for the next page; null if this is the last one.</summary>
+    public string? Next { get; internal init; }
+}
 
 /// <summary>
 /// The name and the roles of a client. They are assigned by a <em>role authority</em>: a client that the cluster's
 /// configuration allows to do so.
 /// </summary>
-/// <param name="Id">The client's id, in 32 hexadecimal digits.</param>
-/// <param name="Name">The client's name, which is unique in the cluster.</param>
-/// <param name="Roles">The client's roles, in ordinal order.</param>
-public sealed record ClientInfo(string Id, string Name, IReadOnlyList<string> Roles)
+public sealed record ClientInfo
 {
+    [JsonConstructor]
+    internal ClientInfo(ClientId id, string name, IReadOnlyList<string> roles)
+    {
+        Id = id;
+        Name = name;
+        Roles = roles;
+    }
+
+    // The stored form takes the fields that an earlier release did not write from this constructor.
+    private ClientInfo()
+        : this(default, "", []) { }
+
+    /// <summary>The client's id.</summary>
+    public ClientId Id { get; internal init; }
+
+    /// <summary>The client's name, which is unique in the cluster.</summary>
+    public string Name { get; internal init; }
+
+    /// <summary>The client's roles, in ordinal order.</summary>
+    public IReadOnlyList<string> Roles { get; internal init; }
+
     /// <summary>
     /// The users on whose behalf the client may call grains. Null if the client may call only for itself.
     /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public UserGrant? Users { get; init; }
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonInclude]
+    public UserGrant? Users { get; internal init; }
 
     /// <summary>
-    /// The organisation that vouches for the name: what follows its <c>@</c>, or the domain to which an import has
-    /// assigned a name without one. Null for other names.
+    /// The organisation that vouches for the name: the part after the <c>@</c>, or, for a name without an <c>@</c>, the
+    /// domain that an import assigned. Null for other names.
     /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
-    public string? Domain { get; init; }
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull), JsonInclude]
+    public string? Domain { get; internal init; }
 
     /// <summary>True for a user's key, whose signed calls any named client of its domain may relay.</summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public bool IsRelayed { get; init; }
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault), JsonInclude]
+    public bool IsRelayed { get; internal init; }
 
     /// <summary>
-    /// True if a server acted for this name before a key got it. What that server has set up in grains, such as an
-    /// allowance, is still in force.
+    /// True if a server made calls for this name before the name was assigned to a key. Anything that the server set up
+    /// in grains, such as an allowance, remains in force.
     /// </summary>
-    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
-    public bool IsMovedFromServer { get; init; }
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault), JsonInclude]
+    public bool IsMovedFromServer { get; internal init; }
 }
 
 /// <summary>Allows a client, such as a web server, to call grains on behalf of the users of one domain.</summary>
-/// <param name="Domain">
-/// The part of the users' names after the <c>@</c>: 1 to 64 small letters, digits, dots, dashes and underscores.
-/// </param>
-/// <param name="Roles">The roles that the client may claim for its users, at most 32.</param>
-public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
+public sealed record UserGrant
+{
+    /// <summary>Creates a grant. The replicas validate it when a role authority assigns it.</summary>
+    public UserGrant(string domain, IReadOnlyList<string> roles)
+    {
+        Domain = domain;
+        Roles = roles;
+    }
+
+    /// <summary>
+    /// The part of the users' names after the <c>@</c>: 1 to 64 lowercase letters, digits, dots, dashes and
+    /// underscores.
+    /// </summary>
+    public string Domain { get; }
+
+    /// <summary>The roles that the client may claim for its users, at most 32.</summary>
+    public IReadOnlyList<string> Roles { get; }
+}
 
 /// <summary>The user on whose behalf a client claims to call.</summary>
 /// <param name="Name">The user's name with its domain, such as <c>ada@bank-a</c>.</param>
@@ -60,7 +103,7 @@ public sealed record UserGrant(string Domain, IReadOnlyList<string> Roles);
 /// </param>
 internal sealed record GrainUser(string Name, string[] Roles);
 
-/// <summary>Work of the grains that has not been done yet.</summary>
+/// <summary>Pending scheduled work, or a pending outbox request.</summary>
 /// <param name="Name">Describes the work for an operator.</param>
 /// <param name="Since">When the work was first due, in microseconds of agreed time. That may be in the future.</param>
 internal sealed record WaitingWork(string Name, long Since);
@@ -92,10 +135,10 @@ internal interface IBacklogSource
     IReadOnlyDictionary<string, int> Waiting { get; }
 }
 
-/// <summary>The answer to a projection.</summary>
+/// <summary>The response to a projection's query.</summary>
 /// <param name="Latest">The end of the change feed. The values in the answer are those at this position.</param>
 /// <param name="Content">
-/// Null if the caller's earlier answers come from another history, such as the one before a restore from a backup.
+/// Null if the caller's earlier answers come from another sequence of batches, such as the one before a restore.
 /// </param>
 internal sealed record FeedAnswer<T>(EventPosition Latest, T? Content)
     where T : class;
@@ -174,10 +217,10 @@ internal sealed record GrainEventDocument(
 /// <param name="Position">The position after which the next page starts.</param>
 /// <param name="HasMore">True if there are events after that position.</param>
 /// <param name="IsExpired">
-/// True if the subscriber's position is refused. The page's position is then where the subscriber can go on.
+/// True if the subscriber's position is refused. The page's position is then where the subscriber can resume.
 /// </param>
 /// <param name="IsForeign">
-/// True if the position is refused because the log has never had it, and not because it is too old.
+/// True if the position is rejected because the log never contained it, not because it is too old.
 /// </param>
 internal sealed record EventPage(
     IReadOnlyList<GrainEventDocument> Events,

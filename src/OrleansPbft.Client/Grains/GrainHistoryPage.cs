@@ -13,20 +13,20 @@ public sealed record HistoryQuery
     /// <summary>The number after which the page begins, in the direction of reading; null for the first page.</summary>
     public long? After { get; init; }
 
-    /// <summary>The most entries, from 1 to 100. A page of large entries is shorter.</summary>
+    /// <summary>The maximum number of entries, from 1 to 100. A page of large entries is shorter.</summary>
     public int Limit { get; init; } = DefaultLimit;
 
     /// <summary>True to read towards the newer entries.</summary>
     public bool OldestFirst { get; init; }
 
-    /// <summary>If not null, the page has exactly this entry. The read is refused if that entry is not kept.</summary>
+    /// <summary>If not null, the page contains only this entry. The read fails if the entry is not retained.</summary>
     public long? Number { get; init; }
 
     /// <summary>The parts to read, which the reader must be allowed to see; null for all that the reader may see.</summary>
     public HistoryParts? Parts { get; init; }
 }
 
-/// <summary>The parts of a <see cref="HistoryEntry"/> that need a right of their own.</summary>
+/// <summary>The parts of a <see cref="HistoryEntry"/> that require a separate permission.</summary>
 [Flags]
 [JsonConverter(typeof(JsonStringEnumConverter<HistoryParts>))]
 public enum HistoryParts
@@ -45,20 +45,36 @@ public enum HistoryParts
 }
 
 /// <summary>Consecutive entries of a grain's history.</summary>
-/// <param name="Grain">The name of the grain's type, such as <c>Account</c>.</param>
-/// <param name="Key">The grain's key.</param>
-/// <param name="Entries">The entries, in the direction of reading.</param>
-public sealed record GrainHistoryPage(string Grain, string Key, IReadOnlyList<HistoryEntry> Entries)
+public sealed record GrainHistoryPage
 {
-    /// <summary>What the reader asked for; null in a proof from 1.0.0-rc.3.</summary>
-    public HistoryQuery? Query { get; init; }
+    [JsonConstructor]
+    internal GrainHistoryPage(string grain, string key, IReadOnlyList<HistoryEntry> entries)
+    {
+        Grain = grain;
+        Key = key;
+        Entries = entries;
+    }
+
+    /// <summary>The name of the grain's type, such as <c>Account</c>.</summary>
+    public string Grain { get; internal init; }
+
+    /// <summary>The grain's key.</summary>
+    public string Key { get; internal init; }
+
+    /// <summary>The entries, in the direction of reading.</summary>
+    public IReadOnlyList<HistoryEntry> Entries { get; internal init; }
+
+    /// <summary>The reader's query; null in a proof from 1.0.0-rc.3.</summary>
+    [JsonInclude]
+    public HistoryQuery? Query { get; internal init; }
 
     /// <summary>The number of the history's newest entry, or 0 for none; null in a proof from 1.0.0-rc.3.</summary>
-    public long? Last { get; init; }
+    [JsonInclude]
+    public long? Last { get; internal init; }
 
     /// <summary>
-    /// True if the page has every entry from 1 to <see cref="Last"/>, and the history was never off. The entries'
-    /// changes and events may still be withheld or abridged.
+    /// True if the page contains every entry from 1 to <see cref="Last"/>, and the history was never disabled. The
+    /// entries' changes and events may still be withheld or abridged.
     /// </summary>
     [JsonIgnore]
     public bool IsComplete =>
@@ -67,63 +83,100 @@ public sealed record GrainHistoryPage(string Grain, string Key, IReadOnlyList<Hi
         && !Entries.Any(static entry => entry.Notes.HasFlag(HistoryNotes.FollowsGap));
 
     /// <summary>The <see cref="HistoryQuery.After"/> of the next page; null if this is the last page.</summary>
-    public long? Next { get; init; }
+    [JsonInclude]
+    public long? Next { get; internal init; }
 
     /// <summary>The number of the last entry that the grain has erased; 0 for none. All earlier entries are gone too.</summary>
-    public long ErasedThrough { get; init; }
+    [JsonInclude]
+    public long ErasedThrough { get; internal init; }
 
     /// <summary>The number of the last entry that has expired; 0 for none. All earlier entries are gone too.</summary>
-    public long ExpiredThrough { get; init; }
+    [JsonInclude]
+    public long ExpiredThrough { get; internal init; }
 
-    /// <summary>True if the history was off at some time after its newest entry, so that changes may be missing.</summary>
-    public bool EndsWithGap { get; init; }
+    /// <summary>True if the history was disabled at some time since its newest entry. Changes may be missing.</summary>
+    [JsonInclude]
+    public bool EndsWithGap { get; internal init; }
 }
 
-/// <summary>What one call has done to one grain.</summary>
-/// <param name="Number">The entry's place in the grain's history, from 1 and without gaps.</param>
-/// <param name="Time">The time that the replicas agreed on for the call.</param>
-/// <param name="Cluster">
-/// The id of the cluster that ran the call, in 32 hexadecimal digits. An entry of another cluster came with an import
-/// or a recovery, and only the founders vouch for that entry.
-/// </param>
-/// <param name="Sequence">The sequence number of the transaction's batch in that cluster.</param>
-/// <param name="Operation">The transaction's index in that batch. See <see cref="LedgerClient.FindAsync"/>.</param>
-/// <param name="Method">The method of this grain that ran. For a stream item it is <c>OnNextAsync</c> or <c>OnErrorAsync</c>.
-/// It is <c>$convert</c> if an upgrade has added or removed members.</param>
-/// <param name="Cause">What began the transaction, or <see cref="HistoryCause.Upgrade"/>.</param>
-public sealed record HistoryEntry(
-    long Number,
-    DateTimeOffset Time,
-    string Cluster,
-    long Sequence,
-    int Operation,
-    string Method,
-    HistoryCause Cause
-)
+/// <summary>One entry of a grain's history: the changes that one call made to the grain.</summary>
+public sealed record HistoryEntry
 {
+    [JsonConstructor]
+    internal HistoryEntry(
+        long number,
+        DateTimeOffset time,
+        ClusterId cluster,
+        SequenceNumber sequence,
+        int operation,
+        string method,
+        HistoryCause cause
+    )
+    {
+        Number = number;
+        Time = time;
+        Cluster = cluster;
+        Sequence = sequence;
+        Operation = operation;
+        Method = method;
+        Cause = cause;
+    }
+
+    /// <summary>The entry's position in the grain's history, from 1 and without gaps.</summary>
+    public long Number { get; internal init; }
+
+    /// <summary>The time that the replicas agreed on for the call.</summary>
+    public DateTimeOffset Time { get; internal init; }
+
+    /// <summary>
+    /// The id of the cluster that ran the call. An entry with another cluster's id was imported or recovered, and only
+    /// this cluster's founders vouch for that entry.
+    /// </summary>
+    public ClusterId Cluster { get; internal init; }
+
+    /// <summary>The sequence number of the transaction's batch in that cluster.</summary>
+    public SequenceNumber Sequence { get; internal init; }
+
+    /// <summary>The transaction's index in that batch. See <see cref="LedgerClient.FindAsync"/>.</summary>
+    public int Operation { get; internal init; }
+
+    /// <summary>The method of this grain that ran. For a stream item it is <c>OnNextAsync</c> or <c>OnErrorAsync</c>.
+    /// It is <c>$convert</c> if an upgrade has added or removed stored fields.</summary>
+    public string Method { get; internal init; }
+
+    /// <summary>What started the transaction, or <see cref="HistoryCause.Upgrade"/>.</summary>
+    public HistoryCause Cause { get; internal init; }
+
     /// <summary>The reminder's name, the stream's path, or the outbox request's id; null for other causes.</summary>
-    public string? Source { get; init; }
+    [JsonInclude]
+    public string? Source { get; internal init; }
 
     /// <summary>The grain that called or published, such as <c>Account/alice</c>; null if no grain did.</summary>
-    public string? CallingGrain { get; init; }
+    [JsonInclude]
+    public string? CallingGrain { get; internal init; }
 
     /// <summary>The transaction's caller; null for an upgrade, and for work that a reminder, a stream item or an outbox callback began.</summary>
-    public HistoryCaller? Caller { get; init; }
+    [JsonInclude]
+    public HistoryCaller? Caller { get; internal init; }
 
-    /// <summary>The writing methods that entered the grain again during the call; null for none. The entry includes their changes.</summary>
-    public IReadOnlyList<string>? ReentrantMethods { get; init; }
+    /// <summary>The writing methods that re-entered the grain, or null. This entry includes their changes.</summary>
+    [JsonInclude]
+    public IReadOnlyList<string>? ReentrantMethods { get; internal init; }
 
-    /// <summary>What else a reader must know.</summary>
-    public HistoryNotes Notes { get; init; }
+    /// <summary>Flags that qualify the entry, such as a preceding gap or omitted changes.</summary>
+    [JsonInclude]
+    public HistoryNotes Notes { get; internal init; }
 
-    /// <summary>What has changed; null if that is withheld from the reader, or was not selected.</summary>
-    public IReadOnlyList<HistoryChange>? Changes { get; init; }
+    /// <summary>The changed values; null if they are withheld from the reader, or were not selected.</summary>
+    [JsonInclude]
+    public IReadOnlyList<HistoryChange>? Changes { get; internal init; }
 
     /// <summary>The events that the grain published; null if they are withheld from the reader, or were not selected.</summary>
-    public IReadOnlyList<HistoryEvent>? Events { get; init; }
+    [JsonInclude]
+    public IReadOnlyList<HistoryEvent>? Events { get; internal init; }
 }
 
-/// <summary>What has caused a <see cref="HistoryEntry"/>.</summary>
+/// <summary>The cause of a <see cref="HistoryEntry"/>.</summary>
 [JsonConverter(typeof(JsonStringEnumConverter<HistoryCause>))]
 public enum HistoryCause
 {
@@ -139,7 +192,7 @@ public enum HistoryCause
     /// <summary>The delivery of a stream item, or of its error.</summary>
     StreamItem,
 
-    /// <summary>The end of an outbox request.</summary>
+    /// <summary>The completion of an outbox request.</summary>
     OutboxCallback,
 
     /// <summary>An upgrade has converted the grain's stored values. The entry has no caller.</summary>
@@ -151,7 +204,7 @@ public enum HistoryCause
 [JsonConverter(typeof(JsonStringEnumConverter<HistoryNotes>))]
 public enum HistoryNotes
 {
-    /// <summary>Nothing.</summary>
+    /// <summary>No flag is set.</summary>
     None = 0,
 
     /// <summary>The call deleted the grain. The entry lists no changes.</summary>
@@ -160,47 +213,82 @@ public enum HistoryNotes
     /// <summary>The call erased the earlier entries. The entry lists no changes, because they could reveal what was erased.</summary>
     ErasedHistory = 2,
 
-    /// <summary>The history was off at some time between the previous entry and this one, so changes may be missing.</summary>
+    /// <summary>The history was disabled at some time since the previous entry, so changes may be missing.</summary>
     FollowsGap = 4,
 
-    /// <summary>The next entry has more changes or events of the same call.</summary>
+    /// <summary>The next entry contains more changes or events of the same call.</summary>
     Continued = 8,
 
-    /// <summary>Some changes or events were left out, because a call that must not fail had no room for them.</summary>
+    /// <summary>Some changes or events were omitted, because they did not fit and the call must not fail.</summary>
     Abridged = 16,
 
-    /// <summary>The caller had lost its access when this one-way call ran, so the call had none of its rights.</summary>
+    /// <summary>The caller was revoked before this one-way call ran, so the call had none of its rights.</summary>
     CallerRevoked = 32,
 }
 
 /// <summary>The caller of a transaction, with its names at that time.</summary>
-/// <param name="Client">The id of the key that signed, in 32 hexadecimal digits.</param>
-/// <param name="ClientName">That key's name; null if it had none.</param>
-/// <param name="User">The user for whom the client claimed to call; null if the client called for itself.</param>
-public sealed record HistoryCaller(string Client, string? ClientName = null, string? User = null)
+public sealed record HistoryCaller
 {
+    [JsonConstructor]
+    internal HistoryCaller(ClientId client, string? clientName = null, string? user = null)
+    {
+        Client = client;
+        ClientName = clientName;
+        User = user;
+    }
+
+    // The stored form takes the fields that an earlier release did not write from this constructor.
+    private HistoryCaller()
+        : this(default(ClientId)) { }
+
+    /// <summary>The id of the client key that signed the call.</summary>
+    public ClientId Client { get; internal init; }
+
+    /// <summary>That key's name; null if it had none.</summary>
+    public string? ClientName { get; internal init; }
+
+    /// <summary>The user for whom the client claimed to call; null if the client called for itself.</summary>
+    public string? User { get; internal init; }
+
     /// <summary>The id of the server that relayed a call which the user has signed; null for other calls.</summary>
-    public string? Relay { get; init; }
+    [JsonInclude]
+    public ClientId? Relay { get; internal init; }
 
     /// <summary>That server's name; null if it had none.</summary>
-    public string? RelayName { get; init; }
+    [JsonInclude]
+    public string? RelayName { get; internal init; }
 }
 
 /// <summary>One changed value.</summary>
-/// <param name="Name">
-/// The name of a field, a state or a collection at the time of the call. A member follows a dot, as in <c>state.owner</c>.
-/// </param>
-/// <param name="Kind">How it has changed.</param>
-public sealed record HistoryChange(string Name, HistoryChangeKind Kind)
+public sealed record HistoryChange
 {
-    /// <summary>The key in a dictionary, the element of a set, or the index in a list or a queue; otherwise null.</summary>
-    public JsonElement? Key { get; init; }
+    [JsonConstructor]
+    internal HistoryChange(string name, HistoryChangeKind kind)
+    {
+        Name = name;
+        Kind = kind;
+    }
 
-    /// <summary>The new value. Null if that is null or has a <see cref="Digest"/>, for a removal, and in a set.</summary>
-    public JsonElement? Value { get; init; }
+    /// <summary>
+    /// The name of a field, a state or a collection at the time of the call. A nested field follows a dot, as in
+    /// <c>state.owner</c>.
+    /// </summary>
+    public string Name { get; internal init; }
+
+    /// <summary>The kind of change.</summary>
+    public HistoryChangeKind Kind { get; internal init; }
+
+    /// <summary>The key in a dictionary, the element of a set, or the index in a list or a queue; otherwise null.</summary>
+    [JsonInclude]
+    public JsonElement? Key { get; internal init; }
+
+    /// <summary>The new value. Null for a null value, a removal or a set, or if <see cref="Digest"/> is set.</summary>
+    [JsonInclude]
+    public JsonElement? Value { get; internal init; }
 
     /// <summary>In place of a value of more than 4 KiB, the SHA-256 of its stored form, in hexadecimal; otherwise null.</summary>
-    public string? Digest { get; init; }
+    [JsonInclude]
+    public string? Digest { get; internal init; }
 }
 
 /// <summary>The kind of a <see cref="HistoryChange"/>.</summary>
@@ -210,20 +298,37 @@ public enum HistoryChangeKind
     /// <summary>The value was added or replaced.</summary>
     Set,
 
-    /// <summary>A state, an entry of a collection, or a retired member was removed.</summary>
+    /// <summary>A state, an entry of a collection, or a retired field was removed.</summary>
     Removed,
 
-    /// <summary>A collection has lost all its entries. Later changes may fill it again.</summary>
+    /// <summary>A collection was cleared. Later changes may fill it again.</summary>
     Cleared,
 }
 
 /// <summary>An event in a <see cref="HistoryEntry"/>.</summary>
-/// <param name="Position">The position at which subscribers got the event.</param>
-/// <param name="Name">The <c>[Alias]</c> of the event's class, or else the name of that class.</param>
-/// <param name="Data">The event, with the names that its members had then.</param>
-/// <param name="Namespace">The namespace of that class; null if the name is an alias.</param>
-public sealed record HistoryEvent(EventPosition Position, string Name, JsonElement Data, string? Namespace = null)
+public sealed record HistoryEvent
 {
+    [JsonConstructor]
+    internal HistoryEvent(EventPosition position, string name, JsonElement data, string? @namespace = null)
+    {
+        Position = position;
+        Name = name;
+        Data = data;
+        Namespace = @namespace;
+    }
+
+    /// <summary>The position at which subscribers received the event.</summary>
+    public EventPosition Position { get; internal init; }
+
+    /// <summary>The <c>[Alias]</c> of the event's class, or else the name of that class.</summary>
+    public string Name { get; internal init; }
+
+    /// <summary>The event, with the property names that applied when it was published.</summary>
+    public JsonElement Data { get; internal init; }
+
+    /// <summary>The namespace of that class; null if the name is an alias.</summary>
+    public string? Namespace { get; internal init; }
+
     /// <inheritdoc cref="GrainEventDocument.Stored"/>
     [JsonInclude]
     internal byte[]? Stored { get; init; }

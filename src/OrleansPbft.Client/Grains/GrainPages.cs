@@ -1,7 +1,7 @@
 namespace OrleansPbft.Client;
 
-/// <summary>What the pages of histories, collections, keys and the change feed need of a cluster's options.</summary>
-/// <remarks>Smaller pages would not do, because a page must hold at least one whole entry and its cursor.</remarks>
+/// <summary>The minimum result size for pages of histories, collections, keys and the change feed.</summary>
+/// <remarks>Pages cannot be smaller, because a page must hold at least one whole entry and its cursor.</remarks>
 internal static class GrainPages
 {
     /// <summary>Every page fits into a result of this size.</summary>

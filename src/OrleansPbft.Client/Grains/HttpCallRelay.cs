@@ -6,11 +6,12 @@ namespace OrleansPbft;
 
 /// <summary>Reaches the relay that a web server has added with <c>MapPbftRelay</c>, or a silo's <c>/v1/relay</c>.</summary>
 /// <remarks>
-/// HTTP does not tell a dead connection from a slow call. So while a request has no answer, a copy of it goes over
-/// another connection every 3 s, and 1 s later for each 4 KB of it. The first success counts. A relay submits the copies of a token only once.
+/// HTTP cannot distinguish a dead connection from a slow call. An unanswered request is therefore resent over another
+/// connection every 3 s, plus 1 s for each 4 KB of its size. The first successful response is used. A relay submits the
+/// copies of a token only once.
 /// </remarks>
 /// <param name="http">
-/// Has the time-out, and whatever credentials the server demands. The caller disposes of it. Set its handler's
+/// Supplies the time-out, and any credentials that the server requires. The caller disposes of it. Set its handler's
 /// <see cref="SocketsHttpHandler.PooledConnectionIdleTimeout"/> to 2 s, or each dead connection in its pool costs 3 s.
 /// </param>
 /// <param name="address">The relay's address, such as <c>https://bank.example/relay</c>.</param>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Client;
 
-/// <summary>Knows whether a grain call that is repeated with its id at another silo would have the same key.</summary>
+/// <summary>Checks that a call which is retried with its id at another silo would use the same client key.</summary>
 internal interface ICallIdGuard
 {
     /// <summary>Throws if the call could be executed twice.</summary>

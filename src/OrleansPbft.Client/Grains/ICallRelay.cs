@@ -1,21 +1,22 @@
 namespace OrleansPbft;
 
 /// <summary>
-/// Carries the calls that users sign to a cluster. A <c>SigningClient</c> trusts nothing that a relay says or throws.
+/// Carries the calls that users sign to a cluster. A <c>SigningClient</c> trusts nothing that a relay returns or
+/// throws.
 /// </summary>
 public interface ICallRelay
 {
-    /// <summary>Gets the id of the key with which the relay submits calls. Each signed call names it.</summary>
+    /// <summary>Gets the id of the key with which the relay submits calls. Each signed call contains this id.</summary>
     /// <returns>The id.</returns>
     Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Submits a signed call. Sending the same token again never executes a write twice.</summary>
     /// <param name="token">The call, as a compact JWS.</param>
     /// <param name="knownEpoch">
-    /// The answer leaves out the certificates that lead to this epoch, which the sender has. With 0 it is complete.
+    /// The newest epoch that the sender knows. The receipt omits the certificates up to it. Pass 0 to include all.
     /// </param>
     /// <param name="cancellationToken">Cancels the wait, but not the call.</param>
-    /// <returns>The text of the call's <see cref="Receipt"/>, also if the call has failed or was refused.</returns>
-    /// <exception cref="PbftException">The relay has refused the token, or has got no receipt.</exception>
+    /// <returns>The text of the call's <see cref="Receipt"/>, even if the call failed or was rejected.</returns>
+    /// <exception cref="PbftException">The relay rejected the token, or could not obtain a receipt.</exception>
     Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default);
 }

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Spreads out the questions of one client's idle subscribers, so that any number of them ask at most 200 times a
-/// second. Otherwise they would use up the client's share of the replicas' time. Thread-safe.
+/// Paces the polls of one client's idle subscribers, so that together they poll at most 200 times a second. Otherwise
+/// they would use up the client's share of the replicas' time. Thread-safe.
 /// </summary>
 internal sealed class PollPacer(TimeProvider time)
 {

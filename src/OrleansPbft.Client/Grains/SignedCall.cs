@@ -9,10 +9,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>What the signer of a <see cref="SignedCall"/> signs.</summary>
-/// <param name="Relay">The id of the only client that can have the call executed.</param>
+/// <summary>The payload of a <see cref="SignedCall"/>.</summary>
+/// <param name="Relay">The id of the only client that may submit the call.</param>
 /// <param name="Expiry">In seconds since 1970.</param>
-/// <param name="IsRead">True if the call may change nothing, and does not spend its id.</param>
+/// <param name="IsRead">True if the call must not change anything, and does not consume its id.</param>
 internal sealed record CallClaims(
     [property: JsonPropertyName("aud")] string Cluster,
     string Relay,
@@ -27,8 +27,8 @@ internal sealed record CallClaims(
 /// <em>relay</em>, submits the token as an operation (ADR 0080).
 /// </summary>
 /// <remarks>
-/// All replicas must accept the same tokens. So this reader knows one header, and uses no JOSE library, whose leniency
-/// changes between versions.
+/// All replicas must accept the same tokens. This parser therefore accepts only one header, and uses no JOSE library,
+/// whose leniency changes between versions.
 /// </remarks>
 internal sealed class SignedCall
 {

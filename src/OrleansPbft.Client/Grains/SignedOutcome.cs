@@ -6,8 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The final results of a <see cref="SignedCall"/>. Each has the status <see cref="ExecutionStatus.Done"/>, also a
-/// failure. A relay can provoke any other status, and submit the token again afterwards.
+/// The final results of a <see cref="SignedCall"/>. Even a failure has the status <see cref="ExecutionStatus.Done"/>. A
+/// relay can provoke any other status, and submit the token again afterwards.
 /// </summary>
 internal static class SignedOutcome
 {
@@ -50,7 +50,7 @@ internal static class SignedOutcome
 
     /// <returns>The result is that of an ordinary call. The time is null unless the outcome is <see cref="Repeated"/>.</returns>
     /// <exception cref="InvalidDataException">The outcome has an unknown format.</exception>
-    public static (SignedCallOutcome Kind, OperationResult Result, Instant? RanAt) Read(ReadOnlyMemory<byte> outcome)
+    public static (SignedCallStatus Kind, OperationResult Result, Instant? RanAt) Read(ReadOnlyMemory<byte> outcome)
     {
         Instant? ranAt = null;
         // A member of that name within the value has at least two braces after it.
@@ -66,19 +66,19 @@ internal static class SignedOutcome
         }
 
         if (outcome.Length > BeforeValue.Length && outcome.Span.StartsWith(BeforeValue))
-            return (SignedCallOutcome.Returned, new(ExecutionStatus.Done, outcome[BeforeValue.Length..^1]), ranAt);
+            return (SignedCallStatus.Returned, new(ExecutionStatus.Done, outcome[BeforeValue.Length..^1]), ranAt);
         var (kind, reason) = outcome.Span switch
         {
-            var json when json.StartsWith(BeforeMessage) => (SignedCallOutcome.Failed, ReadReason(json)),
+            var json when json.StartsWith(BeforeMessage) => (SignedCallStatus.Failed, ReadReason(json)),
             var json when json.SequenceEqual(Expired.Span) => (
-                SignedCallOutcome.Expired,
+                SignedCallStatus.Expired,
                 "This token expired before it ran."
             ),
             var json when json.SequenceEqual(Conflict.Span) => (
-                SignedCallOutcome.Conflict,
+                SignedCallStatus.Conflict,
                 "Another call has spent the id."
             ),
-            _ => throw new InvalidDataException("Its outcome has an unknown format. Use a newer release."),
+            _ => throw new InvalidDataException("The call's outcome has an unknown format. Use a newer release."),
         };
         return (kind, new(ExecutionStatus.Rejected, Encoding.UTF8.GetBytes(reason)), ranAt);
     }
@@ -88,11 +88,11 @@ internal static class SignedOutcome
     public static OperationResult ToResult(ReadOnlyMemory<byte> outcome, string id) =>
         Read(outcome) switch
         {
-            { Kind: SignedCallOutcome.Expired } => throw new PbftCallExpiredException(
+            { Kind: SignedCallStatus.Expired } => throw new PbftCallExpiredException(
                 id,
-                $"This token has expired, and will never run. Another one with its id may, so make the call again with the same id, {id}. If it has expired too soon, check this machine's clock."
+                $"This token has expired, and will never run. Another token with the same id may still run, so make the call again with the same id, {id}. If the token expired too soon, check this machine's clock."
             ),
-            { Kind: SignedCallOutcome.Conflict } => throw PbftCallIdConflictException.Of(id),
+            { Kind: SignedCallStatus.Conflict } => throw PbftCallIdConflictException.Of(id),
             var read => read.Result,
         };
 

@@ -4,8 +4,8 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// The types from which a caller has dropped a value, because the replicas' version of the type has more members. To
-/// send such a type back would reset those members (ADR 0075). Thread-safe.
+/// Tracks the types for which a caller skipped fields while decoding, because the replicas' version of the type
+/// declares more fields. Sending such a type back would reset those fields (ADR 0075). Thread-safe.
 /// </summary>
 /// <remarks>
 /// Types are remembered and not objects, because <c>with</c> and constructors make copies. One instance serves one

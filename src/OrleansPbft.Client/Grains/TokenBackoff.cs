@@ -3,10 +3,10 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Limits how often a relay submits one token, with exponential backoff. Each receipt contains its token, so strangers
-/// can send that again, and each submission adds an entry to the ledger. Thread-safe.
+/// Limits how often a relay submits one token, with exponential backoff. Each receipt contains its token, so anybody
+/// who holds it can resend the token, and each submission adds an entry to the ledger. Thread-safe.
 /// </summary>
-/// <remarks>The backoff begins anew at the token's expiry, because its outcome may change then.</remarks>
+/// <remarks>The backoff restarts at the token's expiry, because its outcome may change then.</remarks>
 internal sealed class TokenBackoff(TimeProvider time)
 {
     public const int FreeSubmissions = 4;

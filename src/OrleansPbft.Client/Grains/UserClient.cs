@@ -10,17 +10,19 @@ namespace OrleansPbft.Client;
 /// The user is added to each operation as the operation passes through. So no wrapper, reference or stream provider
 /// that is built on this client can lose the user and fall back on the server's rights.
 /// </remarks>
-/// <param name="serviceName">The service that gets the operations. Only replicated grains know users.</param>
+/// <param name="serviceName">The service that receives the operations. Only replicated grains support users.</param>
 internal sealed class UserClient(IPbftClient server, GrainUser user, string serviceName = GrainCall.Service)
     : IPbftClient
 {
+    public ClientId Id => server.Id;
+
     IPbftClient IPbftClient.Signer => server.Signer;
 
     private IPbftClient Grains =>
         serviceName == GrainCall.Service
             ? server.For(serviceName)
             : throw new NotSupportedException(
-                $"The service {serviceName} knows no users, so the call would have the server's rights. Check that the user may make the call, and use the server's own client."
+                $"The service {serviceName} does not support users, so the call would run with the server's rights. Check that the user may make the call, and use the server's own client."
             );
 
     public IPbftClient For(string service)
@@ -29,12 +31,12 @@ internal sealed class UserClient(IPbftClient server, GrainUser user, string serv
         return new UserClient(server, user, service);
     }
 
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Grains.SubmitAsync([.. operations.Select(AddUser)], cancellationToken);
 
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Grains.QueryAsync([.. operations.Select(AddUser)], cancellationToken);

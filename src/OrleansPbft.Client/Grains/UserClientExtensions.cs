@@ -8,7 +8,7 @@ public static class UserClientExtensions
 {
     /// <summary>
     /// Gets a client whose grain calls carry the name and the roles of a user instead of the client's own. The replicas
-    /// refuse such calls unless a role authority has given this client a <see cref="UserGrant"/> for the domain.
+    /// refuse such calls unless a role authority has assigned this client a <see cref="UserGrant"/> for the domain.
     /// </summary>
     /// <param name="client">The client that signs the calls.</param>
     /// <param name="user">

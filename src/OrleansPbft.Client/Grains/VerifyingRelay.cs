@@ -4,7 +4,7 @@ using System.Text;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Gives a signer the results that its tokens have truly had.</summary>
+/// <summary>Submits a signer's tokens, and returns only their verified results.</summary>
 internal interface ITrustedRelay
 {
     ClusterId Cluster { get; }
@@ -32,7 +32,7 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
 
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => relay.GetIdAsync(cancellationToken);
 
-    /// <exception cref="InvalidDataException">The relay's answer is no valid receipt of this token.</exception>
+    /// <exception cref="InvalidDataException">The relay's answer is not a valid receipt of this token.</exception>
     public async Task<(OperationResult Result, Receipt? Receipt)> SendAsync(
         string token,
         CancellationToken cancellationToken
@@ -42,7 +42,7 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
         var receipt = Complete(Receipt.Parse(await SendInTurnAsync(token, known.Epoch, cancellationToken)), known);
         var epoch = known.GetEpoch(receipt.Checkpoint.Epochs);
         var call = receipt.VerifyEntry(epoch).Entry.Call
-            ?? throw new InvalidDataException("Its call was erased or withheld.");
+            ?? throw new InvalidDataException("The receipt's call was erased or withheld.");
         lock (_gate)
             _newest = epoch.Epoch > _newest.Epoch ? epoch : _newest;
 
@@ -51,7 +51,7 @@ internal sealed class VerifyingRelay(ICallRelay relay, ClusterInfo trusted, Time
             call.Service == GrainCall.Service
             && call.Operation.Span.SequenceEqual(call.IsAbridged ? SHA256.HashData(sent) : sent)
             ? (call.Result, receipt)
-            : throw new InvalidDataException("It is the receipt of another call.");
+            : throw new InvalidDataException("The receipt belongs to another call.");
     }
 
     /// <summary>

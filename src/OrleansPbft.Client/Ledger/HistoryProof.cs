@@ -28,7 +28,7 @@ internal static class HistoryProof
             ? receipt
             : throw new PbftNoReceiptException(
                 receipt.Index,
-                "The ledger has not kept the read, so its receipt proves no entry. A read may take 1,024 bytes, with the grain's key and the user's roles."
+                "The ledger has not kept the read, so its receipt proves no entry. A read may be at most 1,024 bytes long, including the grain's key and the user's roles."
             );
     }
 
@@ -62,7 +62,10 @@ internal static class HistoryProof
         }
         catch (Exception unknown) when (unknown is JsonException or KeyNotFoundException or InvalidOperationException)
         {
-            throw new InvalidDataException("Its call or result has an unknown format. Use a newer release.", unknown);
+            throw new InvalidDataException(
+                "The receipt's call or result has an unknown format. Use a newer release.",
+                unknown
+            );
         }
     }
 }

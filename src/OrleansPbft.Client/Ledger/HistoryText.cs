@@ -3,7 +3,7 @@ using static System.FormattableString;
 
 namespace OrleansPbft;
 
-/// <summary>Describes a history for people. Text that a client may have chosen is quoted, so it cannot pass for a line.</summary>
+/// <summary>Formats a grain's history as text. Client-chosen text is quoted, so it cannot forge a line.</summary>
 internal static class HistoryText
 {
     /// <summary>Takes the place of a grain type in the history of names. The key is a domain, or <see cref="NoDomain"/>.</summary>
@@ -80,10 +80,10 @@ internal static class HistoryText
             };
         if (entry.Caller is not { } caller)
             yield break;
-        var signer = caller.ClientName is { } name ? $"{Show(name)} ({Show(caller.Client)})" : Show(caller.Client);
+        var signer = caller.ClientName is { } name ? $"{Show(name)} ({caller.Client})" : $"{caller.Client}";
         yield return caller.User is { } user ? $"for {Show(user)}, as claimed by {signer}" : $"signed by {signer}";
         if (caller.Relay is { } relay)
-            yield return $"relayed by {Show(caller.RelayName ?? relay)}";
+            yield return $"relayed by {Show(caller.RelayName ?? $"{relay}")}";
     }
 
     private static IEnumerable<string> DescribeDetails(HistoryEntry entry, ClusterId cluster) =>
@@ -94,9 +94,9 @@ internal static class HistoryText
             )
                 ?? ["(events withheld)"],
             .. Notes.Where(known => entry.Notes.HasFlag(known.Note)).Select(static known => known.Text),
-            entry.Cluster == $"{cluster}"
-                ? Invariant($"transaction {entry.Sequence}.{entry.Operation}")
-                : $"This entry is from the earlier cluster {Show(entry.Cluster)}. Only the founders of this cluster vouch for it.",
+            entry.Cluster == cluster
+                ? Invariant($"transaction {entry.Sequence.Value}.{entry.Operation}")
+                : $"This entry is from the earlier cluster {entry.Cluster}. Only the founders of this cluster vouch for it.",
         ];
 
     private static string Describe(HistoryChange change)

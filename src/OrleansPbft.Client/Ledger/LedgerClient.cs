@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Core;
@@ -24,7 +25,7 @@ namespace OrleansPbft;
 public sealed class LedgerClient
 {
     internal const string NoLedger =
-        "This cluster keeps no ledger, so it gives no receipts. Found one with the option LedgerMiB (see 'pbft docs receipts').";
+        "This cluster keeps no ledger, so it issues no receipts. Found a cluster with the option LedgerMiB (see 'pbft docs receipts').";
 
     private const int EntriesInRead = 64;
 
@@ -54,7 +55,8 @@ public sealed class LedgerClient
     /// <exception cref="PbftOperationException">
     /// The cluster has no key-value store, or the replicas dropped an entry while it was being read.
     /// </exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
+    [Experimental(Preview.Id)]
     public async IAsyncEnumerable<LedgerEntry> GetKeyHistoryAsync(
         string key,
         long before = long.MaxValue,
@@ -78,10 +80,14 @@ public sealed class LedgerClient
     /// <param name="operation">The call's index in that batch.</param>
     /// <param name="cancellationToken">Cancels the wait for the answer.</param>
     /// <returns>The <see cref="LedgerEntry.Index"/>; null if the replicas retain no such entry.</returns>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
-    public async Task<long?> FindAsync(long sequence, int operation, CancellationToken cancellationToken = default) =>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
+    public async Task<long?> FindAsync(
+        SequenceNumber sequence,
+        int operation,
+        CancellationToken cancellationToken = default
+    ) =>
         JsonSerializer.Deserialize(
-            (await AskAsync(new FindEntry(sequence, operation), cancellationToken)).Span,
+            (await AskAsync(new FindEntry(sequence.Value, operation), cancellationToken)).Span,
             LedgerJson.Default.NullableInt64
         );
 
@@ -99,13 +105,13 @@ public sealed class LedgerClient
     /// This client is not the role authority of the entry's caller, the entry does not exist, or it records an erasure
     /// or a change of rights.
     /// </exception>
-    /// <exception cref="PbftException">The client got no accepted answer. The derived type says why.</exception>
+    /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
     public async Task EraseAsync(long index, CancellationToken cancellationToken = default) =>
         PbftOperationException.ThrowUnlessDone(
             (await _client.SubmitAsync([new EraseBody(index).Encode()], cancellationToken)).Results[0]
         );
 
-    /// <summary>Tells an erased body from one that this client may not read. A receipt omits both.</summary>
+    /// <summary>Distinguishes an erased body from one that this client may not read. A receipt omits both.</summary>
     internal async Task<bool> IsErasedAsync(long index, CancellationToken cancellationToken) =>
         EntryPart.Read(await AskAsync(new ReadEntry(index, 0), cancellationToken)).BodyBytes == 0;
 
@@ -187,7 +193,7 @@ public sealed class LedgerClient
     /// Sends a read, and repeats it once if its replies were lost. With grains, the replicas keep no results of entries
     /// that had to be ordered.
     /// </summary>
-    private async Task<BundleOutcome> QueryAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
+    private async Task<BundleAnswer> QueryAsync(ReadOnlyMemory<byte>[] operations, CancellationToken cancellationToken)
     {
         try
         {

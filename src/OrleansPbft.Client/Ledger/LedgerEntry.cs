@@ -9,23 +9,32 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>The record of one operation in the ledger (<see cref="LedgerClient"/>).</summary>
-/// <param name="Index">The entry's index in the ledger, from 0.</param>
-/// <param name="Sequence">The sequence number of the operation's batch.</param>
-/// <param name="Time">The time that the replicas agreed on for the operation's batch, in UTC.</param>
-/// <param name="Client">
-/// The client that signed the operation. For a call that a user has signed, that is the relay.
-/// </param>
-/// <param name="Call">
-/// The operation and its result. Null if they were erased, or if the reader may not see them.
-/// </param>
-public sealed record LedgerEntry(
-    long Index,
-    SequenceNumber Sequence,
-    DateTimeOffset Time,
-    ClientId Client,
-    LedgerCall? Call
-)
+public sealed record LedgerEntry
 {
+    internal LedgerEntry(long index, SequenceNumber sequence, DateTimeOffset time, ClientId client, LedgerCall? call)
+    {
+        Index = index;
+        Sequence = sequence;
+        Time = time;
+        Client = client;
+        Call = call;
+    }
+
+    /// <summary>The entry's index in the ledger, from 0.</summary>
+    public long Index { get; internal init; }
+
+    /// <summary>The sequence number of the operation's batch.</summary>
+    public SequenceNumber Sequence { get; internal init; }
+
+    /// <summary>The time that the replicas agreed on for the operation's batch, in UTC.</summary>
+    public DateTimeOffset Time { get; internal init; }
+
+    /// <summary>The client that signed the operation. For a call that a user has signed, that is the relay.</summary>
+    public ClientId Client { get; internal init; }
+
+    /// <summary>The operation and its result. Null if they were erased, or if the reader may not see them.</summary>
+    public LedgerCall? Call { get; internal init; }
+
     /// <summary>The time for display, with microseconds.</summary>
     internal string TimeText => Format(Time);
 
@@ -42,8 +51,10 @@ public sealed record LedgerEntry(
     internal static LedgerEntry AsRecorded(long index, LedgerLeaf leaf, ReadOnlyMemory<byte> body)
     {
         if (!body.IsEmpty && Digest.Of(body.Span) != leaf.Body)
-            throw new InvalidDataException("Its call or result was changed: they do not have the digest in its leaf.");
-        var entry = new LedgerEntry(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, Call: null);
+            throw new InvalidDataException(
+                "The entry's call or result was changed: they do not match the digest in the entry's leaf."
+            );
+        var entry = new LedgerEntry(index, leaf.Sequence, leaf.Time.ToDateTimeOffset(), leaf.Client, call: null);
         if (body.IsEmpty)
             return entry;
         var read = LedgerBody.Read(body);
@@ -61,11 +72,11 @@ public sealed record LedgerEntry(
         )
             return this;
         if (!token.HasValidSignature())
-            throw new InvalidDataException("Its call is not signed by the key that it names.");
+            throw new InvalidDataException("The entry's call is not signed by the key that it names.");
         var (kind, result, ranAt) = SignedOutcome.Read(Call.Result.Data);
         var signed = new SignedCallInfo(token)
         {
-            Outcome = kind,
+            Status = kind,
             Time = ranAt?.ToDateTimeOffset() ?? Time,
             IsRepetition = ranAt is not null,
         };
@@ -74,11 +85,24 @@ public sealed record LedgerEntry(
 }
 
 /// <summary>An operation and its result.</summary>
-/// <param name="Service">The name of the called service. Empty if the operation addressed no valid service.</param>
-/// <param name="Operation">The operation in the service's encoding. A call of a grain is JSON, or a user's JWS.</param>
-/// <param name="Result">Its result. Unless the status is <see cref="ExecutionStatus.Done"/>, this attempt changed nothing.</param>
-public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, OperationResult Result)
+public sealed record LedgerCall
 {
+    internal LedgerCall(string service, ReadOnlyMemory<byte> operation, OperationResult result)
+    {
+        Service = service;
+        Operation = operation;
+        Result = result;
+    }
+
+    /// <summary>The name of the called service. Empty if the operation addressed no valid service.</summary>
+    public string Service { get; internal init; }
+
+    /// <summary>The operation in the service's encoding. A call of a grain is JSON, or a user's JWS.</summary>
+    public ReadOnlyMemory<byte> Operation { get; internal init; }
+
+    /// <summary>The result. Only an attempt with <see cref="ExecutionStatus.Done"/> can change state.</summary>
+    public OperationResult Result { get; internal init; }
+
     private static readonly JsonSerializerOptions Readable = new()
     {
         Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
@@ -89,11 +113,11 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     /// nothing. <see cref="Operation"/> is then only the SHA-256 of the operation, and the reason for a refusal is
     /// truncated to 256 bytes.
     /// </summary>
-    public bool IsAbridged { get; init; }
+    public bool IsAbridged { get; internal init; }
 
     /// <summary>
-    /// The call that a user has signed. Its <see cref="Result"/> is then that of an ordinary call: the value, or a
-    /// rejection. Null for any other operation, for an attempt without a final outcome, and if <see cref="IsAbridged"/>.
+    /// Set if a user signed the call. <see cref="Result"/> is then that of an ordinary call: the value, or a rejection.
+    /// Null for any other operation, for an attempt without a final outcome, and if <see cref="IsAbridged"/>.
     /// </summary>
     public SignedCallInfo? SignedCall { get; internal init; }
 
@@ -133,7 +157,7 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
     internal static string ToReadableJson<T>(T value) => EscapeInvisible(JsonSerializer.Serialize(value, Readable));
 
     private string QuoteReason() =>
-        Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(Encoding.UTF8.GetString(Result.Data.Span)).Message));
+        Quote(Encoding.UTF8.GetBytes(GrainClient.SplitDetails(BuiltInError.Describe(Result.Data.Span)).Message));
 
     // All text that comes from a client is quoted, so that a crafted key or value cannot look like a different call.
     private static string Quote(ReadOnlySpan<byte> bytes) =>
@@ -150,9 +174,9 @@ public sealed record LedgerCall(string Service, ReadOnlyMemory<byte> Operation, 
         );
 
     private static string Describe(KeyValueResult result) =>
-        result.Outcome == KeyValueOutcome.Range
+        result.Status == KeyValueStatus.Range
             ? $"[{string.Join(", ", result.Items.Select(static item => $"{Quote(Encoding.UTF8.GetBytes(item.Key))} = {Quote(item.Value.Span)}"))}]"
-            : $"{result.Outcome}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
+            : $"{result.Status}{(result.Value.IsEmpty ? "" : " " + Quote(result.Value.Span))}{(result.Version == 0 ? "" : $", version {result.Version}")}";
 
     // Serializes the result again for readability. The stored JSON escapes plus signs and all non-ASCII letters.
     private string? DescribeGrainResult()

@@ -7,9 +7,9 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>
-/// A proof that a client made a call at a certain time and got a certain result. The receipt shows that the call is an
-/// entry of the ledger (<see cref="LedgerClient"/>). Anybody who has the cluster's public keys can verify a receipt
-/// offline. The text format is a C2SP <c>tlog-proof</c> (see <c>pbft docs ledger-format</c>).
+/// A proof that a client made a call at a certain time and received a certain result. The receipt shows that the call
+/// is an entry of the ledger (<see cref="LedgerClient"/>). Anybody who has the cluster's public keys can verify a
+/// receipt offline. The text format is a C2SP <c>tlog-proof</c> (see <c>pbft docs ledger-format</c>).
 /// </summary>
 /// <example>
 /// <code>
@@ -61,7 +61,7 @@ public sealed class Receipt
     /// later epoch, are stolen.
     /// </param>
     /// <param name="trustRetiredKeys">
-    /// True to assume that of the receipt's own epoch too. Use it for receipts from your own archive.
+    /// True to make the same assumption for the receipt's own epoch. Use this for receipts from your own archive.
     /// </param>
     /// <returns>The proven ledger entry, and the members that signed the receipt.</returns>
     /// <exception cref="InvalidDataException">
@@ -86,7 +86,7 @@ public sealed class Receipt
         ArgumentNullException.ThrowIfNull(text);
         if (!IsReceipt(text))
             throw new InvalidDataException(
-                $"It is no receipt that this build of OrleansPbft reads: it does not begin with {Format}."
+                $"The text is not a receipt that this build of OrleansPbft can read: it does not begin with {Format}."
             );
         var lines = NoteEncoding.SplitLines(text);
         var end = Array.IndexOf(lines, "");
@@ -96,12 +96,12 @@ public sealed class Receipt
             || !index.StartsWith(IndexField, StringComparison.Ordinal)
             || end < 0
         )
-            throw new InvalidDataException("It is cut off, or lacks its lines 'extra' and 'index', or its checkpoint.");
+            throw new InvalidDataException("The receipt is truncated, or lacks 'extra', 'index' or its checkpoint.");
         var bytes = NoteEncoding.ReadBase64(extra[ExtraField.Length..], "extra data");
         var reader = new WireReader(bytes);
         var leaf = LedgerLeaf.Read(ref reader);
         if (!reader.TryReadLength(out var length) || !reader.TryReadBytes(length, out var body))
-            throw new InvalidDataException("Its call is cut off.");
+            throw new InvalidDataException("The receipt's call is truncated.");
         return new(
             NoteEncoding.ReadNumber(index[IndexField.Length..], "index"),
             leaf,
@@ -165,7 +165,7 @@ public sealed class Receipt
         var (epoch, signers) = (Checkpoint with { Epochs = [.. Checkpoint.Epochs, .. ended] }).Verify(trusted);
         if (MerkleLog.ComputeRoot(Leaf.Hash, Index, Checkpoint.Note.Size, Path) != Checkpoint.Note.Root)
             throw new InvalidDataException(
-                "Its entry is not in the ledger that was signed. Its client, time, index or inclusion proof was changed."
+                "The receipt's entry is not in the ledger that was signed. Its client, time, index or inclusion proof was changed."
             );
         return (LedgerEntry.AsRecorded(Index, Leaf, Body), epoch, signers);
     }
@@ -179,20 +179,36 @@ public sealed class Receipt
 }
 
 /// <summary>The facts that a verified receipt proves.</summary>
-/// <param name="Entry">Who called what, when, and with which result.</param>
-/// <param name="Cluster">The cluster that executed the call.</param>
-/// <param name="Epoch">The epoch whose members signed the receipt. The call may be older.</param>
-/// <param name="Signers">The names of those members, a quorum or more.</param>
-public sealed record VerifiedReceipt(LedgerEntry Entry, ClusterId Cluster, long Epoch, IReadOnlyList<string> Signers)
+public sealed record VerifiedReceipt
 {
-    /// <summary>The client's name in the cluster file; null if it has none there.</summary>
-    public string? ClientName { get; init; }
+    internal VerifiedReceipt(LedgerEntry entry, ClusterId cluster, long epoch, IReadOnlyList<string> signers)
+    {
+        Entry = entry;
+        Cluster = cluster;
+        Epoch = epoch;
+        Signers = signers;
+    }
+
+    /// <summary>Who called what, when, and with which result.</summary>
+    public LedgerEntry Entry { get; internal init; }
+
+    /// <summary>The cluster that executed the call.</summary>
+    public ClusterId Cluster { get; internal init; }
+
+    /// <summary>The epoch whose members signed the receipt. The call may be older.</summary>
+    public long Epoch { get; internal init; }
+
+    /// <summary>The names of those members, a quorum or more.</summary>
+    public IReadOnlyList<string> Signers { get; internal init; }
+
+    /// <summary>The client's name in the cluster file; null if the file does not name the client.</summary>
+    public string? ClientName { get; internal init; }
 
     /// <summary>
-    /// The entries of a grain's history that the receipt proves; null if it is the receipt of another call. Check the
-    /// grain and its key. If an entry's cluster is not <see cref="Cluster"/>, only the founders vouch for that entry.
+    /// The entries of a grain's history that the receipt proves; null for any other kind of call. Check the grain and
+    /// its key. If an entry's cluster is not <see cref="Cluster"/>, only the founders vouch for that entry.
     /// </summary>
-    public GrainHistoryPage? History { get; init; }
+    public GrainHistoryPage? History { get; internal init; }
 
     /// <summary>Describes the proven facts for display.</summary>
     /// <returns>Several lines that name the time, the client, the call, the result and the signers.</returns>
@@ -240,7 +256,7 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
         var epochs = json.IsEmpty ? [] : EpochCertificate.DecodePage(json);
         return json.IsEmpty || (epochs.Length > 0 && !epochs.Contains(null))
             ? epochs
-            : throw new InvalidDataException("Its certificates of epochs are malformed.");
+            : throw new InvalidDataException("The receipt's epoch certificates are malformed.");
     }
 
     public byte[] EncodeEpochs() => Epochs.Length == 0 ? [] : EpochCertificate.EncodePage(Epochs);
@@ -253,7 +269,7 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
     {
         if (Note.Origin != LedgerCheckpoint.OriginOf(trusted.Id))
             throw new InvalidDataException(
-                $"It is from the log {Note.Origin}, and the trusted cluster's is {LedgerCheckpoint.OriginOf(trusted.Id)}."
+                $"The receipt is from the log {Note.Origin}, but the trusted cluster's log is {LedgerCheckpoint.OriginOf(trusted.Id)}."
             );
         var epoch = trusted.GetEpoch(Epochs);
         var note = Digest.Of(Encoding.UTF8.GetBytes($"{Note}")); // with its signatures
@@ -263,10 +279,10 @@ internal sealed record CertifiedCheckpoint(LedgerCheckpoint Note, EpochCertifica
             epoch.CheckpointSigners.Set(note, signers);
         }
 
-        return signers.Count >= epoch.Cluster.Quorum
+        return signers.Count >= epoch.Size.Quorum
             ? (epoch, signers)
             : throw new InvalidDataException(
-                $"Only {signers.Count} members of epoch {epoch.Epoch} have signed it, and {epoch.Cluster.Quorum} must."
+                $"Only {signers.Count} members of epoch {epoch.Epoch} have signed it, and {epoch.Size.Quorum} must."
             );
     }
 }

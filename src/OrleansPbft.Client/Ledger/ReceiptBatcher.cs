@@ -4,10 +4,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Gets the receipts of concurrent calls with one signed checkpoint and three reads. Thread-safe.</summary>
+/// <summary>Fetches the receipts of concurrent calls with one signed checkpoint and three reads. Thread-safe.</summary>
 /// <remarks>
-/// As in a group commit, callers that come during one round share the next. Only the newest entry of a tile gets its
-/// receipt from the replicas. The proofs of the others differ from its proof only within that tile.
+/// As in a group commit, callers that arrive during one round share the next round. Only the receipt of a tile's newest
+/// entry is fetched from the replicas. The other entries' proofs differ from that proof only within that tile.
 /// </remarks>
 internal sealed class ReceiptBatcher(IPbftClient client)
 {

@@ -31,26 +31,29 @@ public sealed class ReceiptClient : IPbftClient
     }
 
     /// <summary>
-    /// The <see cref="OperationResult.LedgerIndex"/> of the last operation. Null if that got no answer, or has no
-    /// entry in the ledger.
+    /// The <see cref="OperationResult.LedgerIndex"/> of the last operation. Null if that operation received no reply,
+    /// or has no ledger entry.
     /// </summary>
     public long? LedgerIndex => _last.Value?.LedgerIndex;
 
-    /// <summary>True if the last operation got an answer.</summary>
+    /// <summary>True if the last operation received a reply.</summary>
     internal bool IsAnswered => _last.Value is not null;
+
+    /// <inheritdoc/>
+    public ClientId Id => _client.Id;
 
     IPbftClient IPbftClient.Signer => _client.Signer;
 
     /// <summary>Gets the receipt of the last operation.</summary>
     /// <inheritdoc cref="PbftClient.GetReceiptAsync" path="/returns"/>
-    /// <exception cref="InvalidOperationException">The last call got no answer, or there was none.</exception>
+    /// <exception cref="InvalidOperationException">The last call received no reply, or none was made.</exception>
     /// <exception cref="PbftNoReceiptException">
-    /// The operation was executed, but getting the receipt failed, or the ledger had no room for an entry.
+    /// The operation was executed, but fetching the receipt failed, or the ledger had no space for an entry.
     /// </exception>
     public async Task<Receipt> GetReceiptAsync(CancellationToken cancellationToken = default)
     {
         if (!IsAnswered)
-            throw new InvalidOperationException("The last call through this client got no answer, or there was none.");
+            throw new InvalidOperationException("This client's last call received no reply, or no call was made.");
         var index = LedgerIndex ?? throw new PbftNoReceiptException(ledgerIndex: null, Unrecorded);
         try
         {
@@ -73,16 +76,16 @@ public sealed class ReceiptClient : IPbftClient
     public IPbftClient For(string service) => new ReceiptClient(_client.For(service), _ordersReads, _last);
 
     /// <inheritdoc/>
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) => TrackAsync(() => _client.SubmitAsync(operations, cancellationToken));
 
     /// <summary>
-    /// Submits read-only operations as an ordered request, because only ordered operations get receipts.
+    /// Submits read-only operations as an ordered request, because only ordered operations have receipts.
     /// </summary>
     /// <inheritdoc cref="SubmitAsync"/>
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken = default
     ) =>
@@ -96,7 +99,7 @@ public sealed class ReceiptClient : IPbftClient
     Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken) =>
         _client.WaitAsync(operation, cancellationToken);
 
-    private async Task<BundleOutcome> TrackAsync(Func<Task<BundleOutcome>> call)
+    private async Task<BundleAnswer> TrackAsync(Func<Task<BundleAnswer>> call)
     {
         _last.Value = null;
         var outcome = await call();

@@ -8,7 +8,7 @@ namespace OrleansPbft.Client;
 /// Builds a <see cref="Receipt"/>. The collector asks every replica to sign the Merkle root of the ledger up to the
 /// receipt's entry, and waits for a quorum of signatures of the same root.
 /// </summary>
-/// <remarks>No part of a replica's answer gets into the receipt unverified. Thread-safe.</remarks>
+/// <remarks>No part of a replica's answer enters the receipt unverified. Thread-safe.</remarks>
 internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> current) : IAsyncDisposable
 {
     /// <summary>
@@ -124,7 +124,7 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
         private readonly Dictionary<Digest, (LedgerCheckpoint Note, ReadOnlyMemory<byte> Body)> _byRoot = [];
 
         /// <summary>
-        /// The commands that each replica gets. The entry is read last, because a long body fills the rest of the
+        /// The commands that each replica is sent. The entry is read last, because a long body fills the rest of the
         /// reply.
         /// </summary>
         public LedgerCommand[] Commands => [new SignCheckpoint(index), new ReadEntry(index, 0)];
@@ -156,7 +156,7 @@ internal sealed class ReceiptCollector(PbftClient client, Func<ClientContext> cu
                 return null;
             var body = known.Body.IsEmpty && Digest.Of(entry.Part.Span) == entry.Leaf.Body ? entry.Part : known.Body;
             _byRoot[root] = (note, body);
-            return note.Signatures.Length < cluster.Cluster.Quorum
+            return note.Signatures.Length < cluster.Size.Quorum
                 ? null
                 : new(index, entry.Leaf, body, [.. path], new(note, epochs));
         }

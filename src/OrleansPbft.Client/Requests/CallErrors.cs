@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Makes the exceptions with which calls end.</summary>
+/// <summary>Creates the exceptions with which calls fail.</summary>
 internal sealed class CallErrors(Func<ClientContext> context)
 {
     /// <summary>Follows a statement that replicas cannot be reached.</summary>

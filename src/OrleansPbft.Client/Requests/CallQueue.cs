@@ -4,9 +4,10 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read (ADR
-/// 0032). The users of the key take turns. The lock of the owning dispatcher guards the queue.
+/// 0032). The users who share the client key are served round-robin. The lock of the owning dispatcher guards the
+/// queue.
 /// </summary>
-/// <param name="timer">Is set for when a paused user may call again.</param>
+/// <param name="timer">Fires when a paused user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>
 internal sealed class CallQueue<TCall>(
     Func<ClientContext> context,
@@ -117,10 +118,8 @@ internal sealed class CallQueue<TCall>(
             _maxShared = Math.Min(_maxShared, calls.Length / 2);
     }
 
-    /// <summary>
-    /// Gives each call of a request its own result, and requeues the calls that were not executed.
-    /// </summary>
-    public void Complete(TCall[] calls, BundleOutcome outcome, Action<TCall, BundleOutcome> accept)
+    /// <summary>Gives each call of a request its own result, and requeues the calls that were not executed.</summary>
+    public void Complete(TCall[] calls, BundleAnswer outcome, Action<TCall, BundleAnswer> accept)
     {
         for (var i = 0; i < calls.Length; i++)
         {
@@ -173,7 +172,7 @@ internal sealed class CallQueue<TCall>(
     /// <summary>
     /// Adapts the number of calls in a request to what the replicas execute at once, and to what fits in a reply.
     /// </summary>
-    private void AdjustSize(int calls, BundleOutcome outcome)
+    private void AdjustSize(int calls, BundleAnswer outcome)
     {
         var fitted = 0;
         var bytes = 1L;
@@ -224,7 +223,7 @@ internal sealed class CallQueue<TCall>(
     private bool MayShare(QueuedCall call) => context().Options.SharesRequests && call.Operations.Length == 1;
 
     /// <summary>
-    /// A request has the calls of only one service, because replicas try the calls of some services before ordering.
+    /// A request addresses only one service, because some services' calls need a trial before ordering.
     /// </summary>
     private bool MayJoin(QueuedCall call, QueuedCall first) =>
         MayShare(call)

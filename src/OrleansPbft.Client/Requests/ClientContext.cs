@@ -34,7 +34,7 @@ internal sealed class ClientContext
 
     public ProtocolOptions Protocol => Info.Options;
 
-    public ClusterSize Cluster => Info.Cluster;
+    public ClusterSize Cluster => Info.Size;
 
     public PbftClientOptions Options { get; }
 

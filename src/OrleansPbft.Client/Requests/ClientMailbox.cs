@@ -22,7 +22,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     private volatile IReplyHandler[] _handlers = []; // replaced under _gate, never changed
     private ulong _lost;
 
-    /// <summary>Makes a mailbox and begins to receive.</summary>
+    /// <summary>Creates a mailbox and begins to receive.</summary>
     /// <param name="keyPair">The key of the clients whose replies arrive here. The caller disposes of the key.</param>
     /// <param name="sessions">The MAC keys shared with the replicas. The mailbox disposes of these keys.</param>
     public ClientMailbox(
@@ -53,7 +53,7 @@ internal sealed class ClientMailbox : IEnvelopeReceiver, IDisposable
     /// <summary>How many sessions are open.</summary>
     public int OpenSessions => _bySession.Count;
 
-    /// <summary>Adds a handler, which then gets the replies that it waits for.</summary>
+    /// <summary>Adds a handler, which then receives the replies that it waits for.</summary>
     public void Add(IReplyHandler handler)
     {
         lock (_gate)

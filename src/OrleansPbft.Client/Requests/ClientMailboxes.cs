@@ -58,7 +58,7 @@ internal sealed class ClientMailboxes(
 
     private SessionKeys CreateSessions(KeyPair keyPair, bool usesMacs)
     {
-        var sessions = SessionKeys.OfClient(cluster.Membership.Id, cluster.Cluster.Replicas, keyPair, time: time);
+        var sessions = SessionKeys.OfClient(cluster.Membership.Id, cluster.Size.Replicas, keyPair, time: time);
         if (usesMacs)
             sessions.Attach(this);
         return sessions;

@@ -7,8 +7,8 @@ namespace OrleansPbft.Client;
 /// Sends <em>long polls</em>: reads that a replica answers only after a change (ADR 0060). Thread-safe.
 /// </summary>
 /// <remarks>
-/// A reply has no data, and only tells the client to read again. The client waits for f + 1 replies, so that faulty
-/// replicas alone cannot make it read in a busy loop.
+/// A reply contains no data, and only tells the client to read again. The client waits for f + 1 replies, so that
+/// faulty replicas alone cannot make it read in a busy loop.
 /// </remarks>
 internal sealed class LongPollDispatcher : IReplyHandler, IDisposable
 {

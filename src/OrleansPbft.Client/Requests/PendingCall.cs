@@ -7,7 +7,7 @@ namespace OrleansPbft.Client;
 /// A call of the application that is waiting for its answer. The dispatcher's lock guards the fields.
 /// </summary>
 internal abstract class QueuedCall(ReadOnlyMemory<byte>[] operations, Instant submitted, TimeSpan timeout)
-    : TaskCompletionSource<BundleOutcome?>(TaskCreationOptions.RunContinuationsAsynchronously)
+    : TaskCompletionSource<BundleAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously)
 {
     public const int NoUser = 0;
 
@@ -64,7 +64,7 @@ internal sealed class PendingCall(
     public bool WasSent => Request?.WasSent == true;
 
     /// <summary>Ends the call with its results, unless it has ended already.</summary>
-    public void Accept(BundleOutcome outcome, Instant now)
+    public void Accept(BundleAnswer outcome, Instant now)
     {
         if (HasEnded)
             return;

@@ -61,7 +61,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     /// Asks all replicas. The result is null if they do not agree in time, so that the operations must be ordered.
     /// </summary>
     /// <exception cref="PbftBusyException">Too many queries are under way.</exception>
-    public Task<BundleOutcome?> TryReadAsync(
+    public Task<BundleAnswer?> TryReadAsync(
         ReadOnlyMemory<byte>[] operations,
         TimeSpan timeout,
         CancellationToken cancellationToken
@@ -82,7 +82,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
             }
 
             if (_context.Transport.State == TransportState.Closed)
-                return Task.FromResult<BundleOutcome?>(null); // the ordered fallback reports the closed connection
+                return Task.FromResult<BundleAnswer?>(null); // the ordered fallback reports the closed connection
             _queries++;
             _queue.Add(query);
             _timer.FireBy(query.Deadline, now);
@@ -306,7 +306,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     }
 
     /// <summary>
-    /// Has the queued queries ordered too. The replicas may still be working on the READ, so further
+    /// Submits the queued queries as ordered requests too. The replicas may still be working on the READ, so further
     /// READs would pile up behind it.
     /// </summary>
     private void OnTimedOut(OpenRead read)
@@ -342,7 +342,7 @@ internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>
     /// Completes a pending query. With neither an outcome nor a failure, the query falls back to ordering.
     /// </summary>
-    private void End(PendingQuery query, BundleOutcome? outcome = null, Exception? failure = null)
+    private void End(PendingQuery query, BundleAnswer? outcome = null, Exception? failure = null)
     {
         if (failure is null ? query.TrySetResult(outcome) : query.TrySetException(failure))
             Withdraw(query);

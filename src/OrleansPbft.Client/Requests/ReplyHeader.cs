@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Reads which request an envelope answers. Once a request has enough replies, the client can drop later replies
-/// without verifying them.
+/// Identifies the request that a reply envelope answers. Once a request has enough replies, the client can drop later
+/// replies without verifying them.
 /// </summary>
 internal static class ReplyHeader
 {

@@ -85,7 +85,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// Queues a call for ordering. The time-out counts from <paramref name="submitted"/>, because a failed attempt to
     /// answer the call as an unordered read may have used a part of the time.
     /// </summary>
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         ReadOnlyMemory<byte>[] operations,
         Instant submitted,
         TimeSpan timeout,
@@ -94,7 +94,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     )
     {
         if (cancellationToken.IsCancellationRequested)
-            return Task.FromCanceled<BundleOutcome>(cancellationToken);
+            return Task.FromCanceled<BundleAnswer>(cancellationToken);
         var now = _context.Now;
         var span = CallSpans.Start(SpanNames.Client, _context, operations, ref trace);
         var call = new PendingCall(this, operations, submitted, timeout, span, trace);
@@ -175,7 +175,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
         catch (CryptographicException failure)
         {
-            // The caller's key cannot sign. Calls that were sent before may still be executed, so they go on waiting.
+            // The caller's key cannot sign. Calls that were sent before may still be executed, so they keep waiting.
             lock (_gate)
             {
                 foreach (var call in Calls.Where(static call => !call.WasSent).ToArray())
@@ -525,7 +525,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    private Task<BundleOutcome> TimeOut(PendingCall call) =>
+    private Task<BundleAnswer> TimeOut(PendingCall call) =>
         Fail(call, _errors.TimedOut(call, (call.Request ?? Requests.FirstOrDefault())?.RetryAfter ?? default));
 
     private void FailAll(Func<PendingCall, Exception> causeOf)
@@ -537,7 +537,7 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
         }
     }
 
-    private Task<BundleOutcome> Fail(PendingCall call, Exception cause)
+    private Task<BundleAnswer> Fail(PendingCall call, Exception cause)
     {
         if (call.HasEnded)
             return call.Task!;

@@ -377,8 +377,8 @@ internal sealed class PolledStream : Stream
     {
         /// <summary>Continues on the thread pool, so that the caller's remaining code cannot block the poller.</summary>
         /// <remarks>
-        /// The result is no task, because a task could complete before the caller awaits it. The caller would then stay
-        /// on its thread.
+        /// The result is not a task, because a task could complete before the caller awaits it. The caller would then
+        /// stay on its thread.
         /// </remarks>
         public ConfiguredTaskAwaitable DisposeAsync()
         {

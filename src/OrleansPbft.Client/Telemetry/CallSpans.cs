@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Client;
 
-/// <summary>Writes the spans of a client's calls (docs/reference/telemetry.md). Its owner's lock guards it.</summary>
+/// <summary>Writes the spans of a client's calls (docs/reference/telemetry.md). Guarded by its owner's lock.</summary>
 internal sealed class CallSpans
 {
     // The most retransmissions that the span of one call lists.
@@ -68,7 +68,7 @@ internal sealed class CallSpans
         }
     }
 
-    public static void OnAccepted(PendingCall call, BundleOutcome outcome, Instant now)
+    public static void OnAccepted(PendingCall call, BundleAnswer outcome, Instant now)
     {
         ClientMetrics.OnAccepted(now.Since(call.Submitted));
         if (call.Activity is { } span)
@@ -76,7 +76,7 @@ internal sealed class CallSpans
     }
 
     /// <summary>Notes an agreed answer. A refusal is an error, without its text, which may be personal data.</summary>
-    public static Activity SetOutcome(Activity span, BundleOutcome outcome)
+    public static Activity SetOutcome(Activity span, BundleAnswer outcome)
     {
         if (outcome.Results is [{ Status: not ExecutionStatus.Done and var status }, ..])
             span.SetStatus(ActivityStatusCode.Error).SetTag(PbftTelemetry.ErrorType, $"{status}");

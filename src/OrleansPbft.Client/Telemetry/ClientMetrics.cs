@@ -25,27 +25,23 @@ internal static class ClientMetrics
     private static readonly Meter Meter = new(PbftTelemetry.Name);
     private static readonly Histogram<double> Durations = Meter.Durations(
         "pbft.client.request.duration",
-        "From the submission of a request to its accepted answer."
+        "Time from the submission of a request until its result is accepted."
     );
 
     private static readonly TaggedCounter Failures = Meter
-        .Counter("pbft.client.requests.failed", "{request}", "Requests that ended without an accepted answer.")
+        .Counter("pbft.client.requests.failed", "{request}", "Requests that ended without an accepted result.")
         .Declare(PbftTelemetry.Reason, FailureNames);
 
     private static readonly TaggedCounter Rejected = Meter
-        .Counter("pbft.client.envelopes.rejected", "{envelope}", "Replies that did not prove their sender.")
+        .Counter("pbft.client.envelopes.rejected", "{envelope}", "Replies that failed authentication.")
         .Declare(PbftTelemetry.Reason, RejectNames);
 
     private static readonly TaggedCounter Reads = Meter
-        .Counter(
-            "pbft.client.reads",
-            "{read}",
-            "Reads that were accepted, asked again, or ordered instead, by outcome."
-        )
+        .Counter("pbft.client.reads", "{read}", "Reads that were accepted, retried, or ordered instead, by outcome.")
         .Declare(PbftTelemetry.Outcome, ReadNames);
 
     private static readonly TaggedCounter Retransmissions = Meter
-        .Counter("pbft.client.retransmissions", "{request}", "Requests sent again because no answer had come.")
+        .Counter("pbft.client.retransmissions", "{request}", "Requests retransmitted because no result had arrived.")
         .Declare();
 
     private static readonly TaggedCounter ReceiverFailures = Meter

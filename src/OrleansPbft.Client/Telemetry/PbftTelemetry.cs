@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace OrleansPbft.Client;
 
-/// <summary>The names in traces and metrics (docs/reference/telemetry.md).</summary>
+/// <summary>The names used in traces and metrics (docs/reference/telemetry.md).</summary>
 internal static class PbftTelemetry
 {
     /// <summary>

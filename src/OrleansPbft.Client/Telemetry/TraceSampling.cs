@@ -8,9 +8,9 @@ namespace OrleansPbft.Client;
 /// trace is recorded whole or not at all (ADR 0016).
 /// </summary>
 /// <remarks>
-/// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. So a process that we host
-/// decides earlier, with one <see cref="Ratio"/>. A sampled trace starts with the flag "recorded", which every
-/// parent-based sampler respects.
+/// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. The project's own
+/// executables therefore decide earlier, with one <see cref="Ratio"/>. A sampled trace starts with the flag "recorded",
+/// which every parent-based sampler respects.
 /// </remarks>
 internal static class TraceSampling
 {
@@ -50,7 +50,7 @@ internal static class TraceSampling
         }
     }
 
-    /// <summary>Makes the limiter for <see cref="MaxPerSecond"/>. It takes the time in microseconds.</summary>
+    /// <summary>Creates the limiter for <see cref="MaxPerSecond"/>. It takes the time in microseconds.</summary>
     public static TokenBucket CreateLimiter() => new(MaxPerSecond, MaxPerSecond, TimeSpan.MicrosecondsPerSecond);
 
     /// <summary>

@@ -57,7 +57,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     public override bool HasOpenWork => Log.HighestOpen > Replica.LastExecuted;
 
     /// <summary>
-    /// Handles a proposal, whether it comes from the primary, from a peer that relays it, or from our own leader.
+    /// Handles a proposal, whether it comes from the primary, from a peer that forwards it, or from our own leader.
     /// </summary>
     /// <remarks>
     /// A proposal that cannot be accepted now is buffered without a vote. The other replicas may still commit its

@@ -11,8 +11,8 @@ namespace OrleansPbft.Core;
 /// although up to f of the VIEW-CHANGEs may lie.
 /// </remarks>
 /// <param name="Reproposals">
-/// The digests for the sequence numbers after <paramref name="Start"/>. Where nothing can have committed, the digest is
-/// that of <see cref="BatchEncoding.Null"/>.
+/// The digests for the sequence numbers after <paramref name="Start"/>. Where no batch can have committed, the digest
+/// is that of <see cref="BatchEncoding.Null"/>.
 /// </param>
 internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Digest> Reproposals)
 {
@@ -86,7 +86,7 @@ internal sealed record ViewChangeDecision(CheckpointId Start, ImmutableArray<Dig
         return chosen?.Digest ?? (unprepared >= cluster.Quorum ? BatchEncoding.Null.Digest : null);
     }
 
-    /// <summary>Prefers the later view. Within a view, any order will do that is the same at every replica.</summary>
+    /// <summary>Prefers the later view. Within a view, any order suffices if it is the same at every replica.</summary>
     private static bool IsPreferred(in LogEntry entry, LogEntry? other) =>
         other is not { } known
         || (entry.View != known.View ? entry.View > known.View : entry.Digest.CompareTo(known.Digest) < 0);

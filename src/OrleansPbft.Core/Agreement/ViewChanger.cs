@@ -105,7 +105,7 @@ internal sealed class ViewChanger(ReplicaContext context, Agreement agreement) :
         }
     }
 
-    /// <summary>Handles a NEW-VIEW, sent by its primary or relayed by a peer.</summary>
+    /// <summary>Handles a NEW-VIEW, sent by its primary or forwarded by a peer.</summary>
     /// <remarks>
     /// The replica recomputes the decision from the signed VIEW-CHANGEs in the message, and requires the same result.
     /// Otherwise a faulty primary could drop or replace a committed batch.

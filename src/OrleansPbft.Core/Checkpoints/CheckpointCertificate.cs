@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Names the state at a checkpoint.</summary>
+/// <summary>Identifies the state at a checkpoint.</summary>
 /// <param name="Digest">
 /// The digest of the state after <paramref name="Sequence"/>; zero for the empty state at sequence number 0.
 /// </param>
@@ -13,7 +13,7 @@ internal readonly record struct CheckpointId(SequenceNumber Sequence, Digest Dig
 /// anybody can verify that.
 /// </summary>
 /// <remarks>
-/// At least f + 1 of the signers are correct. Each of them has that state, or knows of a later certificate.
+/// At least f + 1 of the signers are correct. Each correct signer holds that state, or knows of a later certificate.
 /// </remarks>
 /// <param name="checkpoints">The CHECKPOINTs, in ascending order of their senders.</param>
 internal sealed class CheckpointCertificate(CheckpointId id, ImmutableArray<Checkpoint> checkpoints)

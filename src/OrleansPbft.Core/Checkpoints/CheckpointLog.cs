@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The latest CHECKPOINT messages of each replica. There is room for the checkpoints of twice
+/// The latest CHECKPOINT messages of each replica. The log holds the checkpoints of twice
 /// <see cref="ProtocolOptions.LogWindow"/> sequence numbers, which is the span of the message log.
 /// </summary>
 /// <remarks>

@@ -23,10 +23,10 @@ internal enum ClientEffectKind : byte
     WakeAt,
 }
 
-/// <summary>A reply that f + 1 distinct replicas gave. One of them is correct, so the reply is final.</summary>
+/// <summary>A reply that f + 1 distinct replicas sent. At least one is correct, so the reply is final.</summary>
 internal sealed record AcceptedReply(Reply Reply, ReplicaSet Agreed);
 
-/// <summary>One thing a client's host must do.</summary>
+/// <summary>One action that a client's host must perform.</summary>
 internal readonly record struct ClientEffect(
     ClientEffectKind Kind,
     long Number,

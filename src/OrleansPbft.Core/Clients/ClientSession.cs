@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// The client's side of a <see cref="Session"/>. This state machine numbers the requests, retransmits them, and accepts
-/// an answer that f + 1 replicas give.
+/// an answer that f + 1 replicas return.
 /// </summary>
 /// <remarks>
 /// The client library, the client grain and the simulator each host this class. The session neither signs nor sends:
@@ -427,7 +427,7 @@ internal sealed class ClientSession
     }
 }
 
-/// <summary>How a client session behaves.</summary>
+/// <summary>The options of a client session.</summary>
 internal sealed record ClientSessionOptions
 {
     public required ClusterSize Cluster { get; init; }

@@ -20,9 +20,7 @@ internal enum ReadAction
     Order,
 }
 
-/// <summary>
-/// The answer to a read: f + 1 distinct replicas gave it, none of them from a state that was too old.
-/// </summary>
+/// <summary>The answer to a read: f + 1 distinct replicas returned it, each from a sufficiently recent state.</summary>
 /// <param name="View">
 /// The newest view that f + 1 of the answering replicas have reached. It only helps to find the primary.
 /// </param>
@@ -56,16 +54,16 @@ internal sealed record AcceptedRead(
 /// replica had executed up to the bound, and so all finished batches. So a read reflects every write and every read
 /// that ended before it began. It reflects no write that began after it ended, because nothing is executed before it is
 /// requested. Placing each read right after the <c>Executed</c> of that correct replica gives a linearization.</para>
-/// <para><b>Any quorum will do.</b> If more than a quorum has answered, the smallest <c>Prepared</c> values count.
+/// <para><b>Any quorum suffices.</b> If more than a quorum has answered, the smallest <c>Prepared</c> values count.
 /// Byzantine replicas that report absurd numbers are then ignored. At worst they make the client order its read.
 /// Answers of the first round still count in the second, because they too came after the read began. So the replicas
 /// need only catch up with the first round's bound, not with everything prepared since.</para>
-/// <para><b>f + 1 executors will do.</b> The bound needs no results, so the answers to probes count for it. If the
+/// <para><b>f + 1 executors suffice.</b> The bound needs no results, so replies to probes also determine it. If the
 /// executors' results are late, old or different, the read goes to all replicas, and still has both its rounds.</para>
 /// </remarks>
 /// <param name="number">The read's number, never used before by this client.</param>
 /// <param name="timeout">After this time without an acceptable answer, the operations are to be ordered.</param>
-/// <param name="rotation">Chooses f + 1 executors, and is told how they did. Null to let all replicas execute.</param>
+/// <param name="rotation">Chooses f + 1 executors, and records their latency. Null to let all replicas execute.</param>
 internal sealed class QuorumRead(
     ClusterSize cluster,
     ClientId client,

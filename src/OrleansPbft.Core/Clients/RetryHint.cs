@@ -2,9 +2,7 @@ using System.Buffers.Binary;
 
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// How long a client should wait, as a busy replica says in its refusal: microseconds in 8 bytes, little-endian.
-/// </summary>
+/// <summary>Encodes the retry delay in a busy replica's refusal: microseconds in 8 bytes, little-endian.</summary>
 internal static class RetryHint
 {
     public static byte[] Encode(TimeSpan after)

@@ -47,7 +47,7 @@ internal static class BatchEncoding
         return new(timestamp, requests, encoding, DigestOf(encoding));
     }
 
-    /// <summary>Makes the batch to propose, by appending the endorsed outcomes to the draft.</summary>
+    /// <summary>Creates the batch to propose, by appending the endorsed outcomes to the draft.</summary>
     public static Batch Encode(Batch draft, BatchOutcome outcome)
     {
         var encoding = GC.AllocateUninitializedArray<byte>(draft.Encoding.Length + outcome.EncodedBytes);

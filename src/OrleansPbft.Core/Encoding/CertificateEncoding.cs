@@ -9,7 +9,7 @@ internal delegate bool FrameVerifier(in EnvelopeFrame frame);
 
 /// <summary>
 /// Encodes the messages that contain signed messages of other replicas: STABLE-CHECKPOINT, VIEW-CHANGE and NEW-VIEW
-/// (docs/reference/wire-format.md). Reading makes every validity check that does not need the replica's state.
+/// (docs/reference/wire-format.md). Decoding performs every validity check that does not need the replica's state.
 /// </summary>
 internal static class CertificateEncoding
 {

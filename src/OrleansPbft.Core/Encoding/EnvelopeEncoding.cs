@@ -76,7 +76,7 @@ internal static class EnvelopeEncoding
 
     /// <summary>
     /// Returns true for the kinds that need only a MAC. A MAC convinces only its receiver, which is enough for messages
-    /// that are never relayed or shown as proof.
+    /// that are never forwarded or shown as proof.
     /// </summary>
     public static bool IsMaced(MessageKind kind) =>
         kind is MessageKind.Pack or MessageKind.Batch or MessageKind.Draft or MessageKind.Outcomes || IsPacked(kind);
@@ -143,12 +143,12 @@ internal static class EnvelopeEncoding
         && System.Buffers.Binary.BinaryPrimitives.ReadUInt128BigEndian(envelope[2..]) == epoch.Value;
 
     /// <summary>
-    /// Returns true if the envelope was relayed although only its author may send it: a READ, a session key, a
+    /// Returns true if the envelope was forwarded although only its author may send it: a READ, a session key, a
     /// CHECKPOINT outside a certificate, or a message that needs only a MAC.
     /// </summary>
     /// <remarks>
-    /// No correct replica relays these kinds. By replaying them, a Byzantine replica could exhaust the rate limits that
-    /// the receiver applies to their author.
+    /// No correct replica forwards these kinds. By replaying them, a Byzantine replica could exhaust the rate limits
+    /// that the receiver applies to their author.
     /// </remarks>
     /// <param name="envelope">The bytes as received. Nothing in them is authenticated yet.</param>
     /// <param name="relayedBy">The replica whose connection delivered the envelope; negative for a client.</param>

@@ -6,8 +6,8 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// One binary message of the link holds one or more whole frames. The replica in a frame is only for routing: on the
-/// way to the silo it is the destination, on the way to the client it is the origin. The envelope itself says who
-/// authenticated it.
+/// way to the silo it is the destination, on the way to the client it is the origin. The envelope itself identifies its
+/// authenticated sender.
 /// </remarks>
 internal static class LinkFrame
 {

@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// An unsigned notice on a client link. It says that a client is not on the access list, that the next message belongs
-/// to a distributed trace, or that the connection is alive (docs/reference/wire-format.md).
+/// An unsigned notice on a client link. It reports that a client is not on the access list, that the next message
+/// belongs to a distributed trace, or that the connection is alive (docs/reference/wire-format.md).
 /// </summary>
 /// <remarks>
 /// A <see cref="LinkFrame"/> normally holds a replica's index and an envelope. In a frame with the reserved index
@@ -37,7 +37,7 @@ internal static class LinkNotice
         return true;
     }
 
-    /// <summary>Makes the notice that a client is not on the cluster's access list.</summary>
+    /// <summary>Creates the notice that a client is not on the cluster's access list.</summary>
     public static byte[] OfNotListed(ClientId client)
     {
         var notice = new byte[NotListedBytes];
@@ -61,7 +61,7 @@ internal static class LinkNotice
         return true;
     }
 
-    /// <summary>Makes the notice that the next envelope belongs to a trace; null if it belongs to none.</summary>
+    /// <summary>Creates the notice that the next envelope belongs to a trace; null if it belongs to none.</summary>
     public static byte[]? OfTrace(in ActivityContext trace) =>
         trace.ToTraceParent() is { } text ? [Trace, .. System.Text.Encoding.ASCII.GetBytes(text)] : null;
 

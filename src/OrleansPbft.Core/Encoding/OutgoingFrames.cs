@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// Queues envelopes for one connection, up to a number of bytes. It writes many of them, each as a
 /// <see cref="LinkFrame"/>, into one transport message. Not thread-safe.
 /// </summary>
-/// <param name="maxBytes">The most bytes that may wait, headers included.</param>
+/// <param name="maxBytes">The maximum number of queued bytes, headers included.</param>
 internal sealed class OutgoingFrames(int maxBytes)
 {
     private readonly Queue<(ReplicaId Replica, ReadOnlyMemory<byte> Envelope)> _frames = [];

@@ -3,8 +3,8 @@ using System.Buffers.Binary;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Reads what <see cref="WireWriter"/> writes. Anybody may have sent the bytes, so a method returns false if they end
-/// too early, and never throws.
+/// Reads what <see cref="WireWriter"/> writes. Anybody may have sent the bytes, so a method returns false if the input
+/// is truncated, and never throws.
 /// </summary>
 internal ref struct WireReader(ReadOnlyMemory<byte> source)
 {

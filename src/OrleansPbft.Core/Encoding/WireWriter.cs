@@ -3,7 +3,7 @@ using System.Buffers.Binary;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Writes fixed-width little-endian fields one after another. The caller knows the length, so running out of room is a
+/// Writes fixed-width little-endian fields one after another. The caller knows the length, so a buffer overflow is a
 /// bug.
 /// </summary>
 internal ref struct WireWriter(Span<byte> destination)

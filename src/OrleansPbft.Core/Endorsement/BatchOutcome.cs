@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>The outcomes of a batch's grain calls, and the endorsements that prove them (ADR 0063).</summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
-/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the calls were tried.</param>
+/// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the calls' trial.</param>
 /// <param name="Outcomes">The encoded <see cref="CallOutcome"/> of the batch's first calls; empty for a skipped call.</param>
 /// <param name="FailsNext">True if the call after those fails: see <see cref="StatusOfFailure"/>.</param>
 /// <param name="Endorsements">Signed envelopes, in ascending order of their senders.</param>
@@ -93,7 +93,7 @@ internal sealed record BatchOutcome(
     /// <summary>The digest of the hash chain that begins at <see cref="Base"/> and covers all outcomes.</summary>
     public Digest Chain => (_chain ??= new(ChainOf(Base, Outcomes))).Value;
 
-    /// <summary>Says why the call after the outcomes fails.</summary>
+    /// <summary>Explains why the call after the outcomes fails.</summary>
     /// <remarks>This is a hint. A faulty signer can turn either status into the other, but cannot cause the failure.</remarks>
     public ExecutionStatus StatusOfFailure(ProtocolOptions options) =>
         ReadEndorsements(new(options), static (in _) => true)

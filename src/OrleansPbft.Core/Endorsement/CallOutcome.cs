@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>One row that a call has written.</summary>
 /// <param name="Delta">The <see cref="ValueDelta"/>; empty if the row is removed.</param>
-/// <param name="IsNew">True if the key had no row, which spares the other replicas a look-up.</param>
+/// <param name="IsNew">True if the row did not exist, so that other replicas can skip a look-up.</param>
 internal readonly record struct RowWrite(
     ReadOnlyMemory<byte> Key,
     long Version,
@@ -24,7 +24,7 @@ internal readonly record struct RowWrite(
 /// one row to another, as between the parts of a large value, are not sent again.</para>
 /// <para>The call's cost is left out, because replicas with equal results and rows may count steps differently.</para>
 /// </remarks>
-/// <param name="Notes">What the service's <see cref="IOutcomeApplier"/> must know beside the rows.</param>
+/// <param name="Notes">Data for the service's <see cref="IOutcomeApplier"/>, in addition to the rows.</param>
 internal readonly record struct CallOutcome(
     OperationResult Result,
     ReadOnlyMemory<byte> Header,

@@ -1,13 +1,12 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Tells which operations are calls of the cluster's <see cref="IEndorsedService"/>.</summary>
+/// <summary>Determines which operations are calls of the cluster's <see cref="IEndorsedService"/>.</summary>
 /// <param name="Index">The index of that service; null if the cluster has none.</param>
 /// <param name="Count">How many services the cluster has.</param>
 /// <param name="MaxCalls">See <see cref="ProtocolOptions.MaxDraftCalls"/>.</param>
 internal readonly record struct EndorsedServices(int? Index, int Count, int MaxCalls)
 {
-    public const string MixedRequest =
-        "Calls of grains cannot share a request with those of another service. Send them separately.";
+    public static readonly BuiltInError MixedRequest = new("mixed-request");
 
     public static EndorsedServices Of(IReplicatedService[] services, ProtocolOptions options) =>
         new(

@@ -55,7 +55,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
         var peers = Cluster.All.Without(Self);
         var asked = Replica.NeedsState ? peers : _rotation.Next();
         _unasked = peers.Except(asked);
-        // Only a trial pauses a backup's time-outs, so all backups must get a slow draft well before they suspect us.
+        // Only a trial pauses a backup's time-outs, so all backups must receive a slow draft well before they suspect
+        // us.
         _askAllAt = Now.Plus(Timeout / 4);
         Send(draft, asked);
     }
@@ -160,8 +161,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
     }
 
     /// <summary>
-    /// Has all peers asked at once if a trial is unfinished, or if the last chosen replica brings no verdict. Otherwise the chosen
-    /// peers get three times as long as our own trial took, because they may be busy with a checkpoint.
+    /// Asks all peers at once if a trial is unfinished, or if the last chosen replica brings no verdict. Otherwise the
+    /// chosen peers are allowed three times as long as our own trial took, because they may be busy with a checkpoint.
     /// </summary>
     private void ScheduleAskingAll(Draft draft, Endorsement endorsement)
     {

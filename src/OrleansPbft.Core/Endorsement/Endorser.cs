@@ -8,8 +8,8 @@ namespace OrleansPbft.Core;
 /// endorser too (ADR 0063).
 /// </summary>
 /// <remarks>
-/// A trial changes no state, and an endorsement only says what a correct replica may compute. So nothing is journaled,
-/// and a replica that endorses another outcome after a restart does no harm.
+/// A trial changes no state, and an endorsement only states what a correct replica may compute. So nothing is
+/// journaled, and a replica that endorses another outcome after a restart does no harm.
 /// </remarks>
 internal sealed class Endorser(ReplicaContext context, ReplicatedState state, ServiceJobTracker jobs)
     : ReplicaComponent(context)
@@ -125,7 +125,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (executed.Batch.Outcome is not { } agreed)
             return;
         var accepted = agreed.Outcomes.Length;
-        // No replica tries a built-in service's request, so a faulty primary can "prove" its failure, to no effect.
+        // A built-in service's request has no trial, so a faulty primary can "prove" its failure, to no effect.
         if (agreed.FailsNext && accepted < state.Endorsed.CountTried(executed.Batch))
             Emit(
                 Effect.Report(

@@ -24,7 +24,7 @@ internal interface ICallMonitor
     void OnCall(in CallName call) { }
 }
 
-/// <summary>Says which code of the application runs, and for whom.</summary>
+/// <summary>Identifies the application code that is running, and its caller.</summary>
 /// <param name="Method">
 /// The class and the method, such as <c>Account.Deposit</c>. The name must come from the program, and not from the
 /// request, so that a caller cannot reach the same code under ever new names.
@@ -34,5 +34,5 @@ internal interface ICallMonitor
 /// <param name="User">The user for whom that client has called; null if it has called for itself.</param>
 internal readonly record struct CallName(string Method, string Key, ClientId Client, string? User = null);
 
-/// <summary>Ends the code of an abandoned <see cref="ServiceJob"/>. Services must let this exception pass.</summary>
+/// <summary>Aborts the code of an abandoned <see cref="ServiceJob"/>. Services must not catch it.</summary>
 internal sealed class CallAbandonedException() : Exception("The replica has abandoned this call.");

@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>A service with the application's code, which replicas do not trust to be deterministic (ADR 0063).</summary>
 /// <remarks>
 /// Before ordering, an <see cref="ICallRunner"/> computes each call's outcome. After ordering, the replica writes the
-/// rows of the endorsed outcome, and tells the <see cref="IOutcomeApplier"/>.
+/// rows of the endorsed outcome, and notifies the <see cref="IOutcomeApplier"/>.
 /// </remarks>
 internal interface IEndorsedService : IReplicatedService
 {
@@ -39,7 +39,7 @@ internal interface ICallRunner
     AnsweredCall Query(ReadOnlySpan<byte> operation, ClientId client, ICallMonitor? monitor);
 }
 
-/// <summary>Follows the agreed outcomes on the replica's thread. It runs no code of the application.</summary>
+/// <summary>Is notified of agreed outcomes on the replica's thread. Runs no application code.</summary>
 internal interface IOutcomeApplier
 {
     /// <summary>The replica's table of the service.</summary>

@@ -3,10 +3,10 @@ using System.Text;
 
 namespace OrleansPbft.Core;
 
-/// <summary>Says for an operator how another replica's outcome of a call differs from ours.</summary>
+/// <summary>Describes, for an operator, how another replica's outcome of a call differs from ours.</summary>
 /// <remarks>
-/// An outcome has only deltas, and a few changed bytes of a binary value tell an operator nothing. With the rows that
-/// our own trial has replaced, the whole new values can be shown as text.
+/// An outcome contains only deltas, and a few changed bytes of a binary value tell an operator nothing. With the rows
+/// that our own trial has replaced, the whole new values can be shown as text.
 /// </remarks>
 /// <param name="toText">See <see cref="IEndorsedService.ToText"/>.</param>
 internal sealed class OutcomeComparer(TriedCall own, Func<ReadOnlyMemory<byte>, byte[]?> toText)

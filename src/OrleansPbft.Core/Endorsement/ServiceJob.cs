@@ -3,11 +3,11 @@ using System.Diagnostics;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Runs the application's code beside the replica, for a <see cref="Trial"/> or a read. A job changes no replicated
-/// state.
+/// Runs the application's code off the replica's thread, for a <see cref="Trial"/> or a read. A job changes no
+/// replicated state.
 /// </summary>
 /// <remarks>
-/// The job reads the replica's tables, so the replica executes no batch meanwhile, but goes on voting. The code may
+/// The job reads the replica's tables, so the replica executes no batch meanwhile, but continues to vote. The code may
 /// hang, and .NET cannot stop a thread. So the host can <see cref="Abandon"/> the job, which cuts it off from the
 /// tables.
 /// </remarks>

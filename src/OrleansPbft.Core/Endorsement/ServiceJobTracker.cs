@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Has the host run one <see cref="ServiceJob"/> at a time, and reports when it has ended.</summary>
+/// <summary>Asks the host to run one <see cref="ServiceJob"/> at a time, and reports its completion.</summary>
 internal sealed class ServiceJobTracker(ReplicaContext context) : ReplicaComponent(context)
 {
     private bool _isStale; // the state that the job reads is wrong or was replaced

@@ -7,14 +7,14 @@ namespace OrleansPbft.Core;
 /// of its service's table. One job at a time uses it.
 /// </summary>
 /// <remarks>
-/// An abandoned job may leave the runner in any state, or may still be using it. So the sandbox is then closed for
-/// good, and the replica makes a new sandbox.
+/// An abandoned job may leave the runner in any state, or may still be using it. So the sandbox is then closed
+/// permanently, and the replica creates a new sandbox.
 /// </remarks>
 internal sealed class ServiceSandbox
 {
     private static readonly OperationResult Mixed = new(
         ExecutionStatus.Rejected,
-        Encoding.UTF8.GetBytes(EndorsedServices.MixedRequest)
+        Encoding.UTF8.GetBytes(EndorsedServices.MixedRequest.ToString())
     );
 
     private readonly EndorsedServices _endorsed;
@@ -39,7 +39,7 @@ internal sealed class ServiceSandbox
         _snapshot = new(table, _lease);
         _runner = service.CreateRunner(options, (operation, failure) =>
         {
-            // The calls of a closed sandbox fail because they get no rows, which is no news for the operator.
+            // The calls of a closed sandbox fail because they cannot read rows, which is not worth reporting.
             if (Problem is null)
                 onFailed(operation, failure);
         });

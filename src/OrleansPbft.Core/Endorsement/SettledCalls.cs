@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Core;
 
-/// <summary>What a batch that is being executed has decided about its calls, by their positions.</summary>
+/// <summary>The agreed outcomes of the calls in the batch that is being executed, by position.</summary>
 /// <param name="Outcomes">See <see cref="BatchOutcome.Outcomes"/>.</param>
 /// <param name="Failure">The status of the call after the outcomes; null if that call does not fail.</param>
 /// <param name="Own">This replica's trial, as far as it has the same outcomes. Their rows need no decoding.</param>

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// </summary>
 /// <remarks>
 /// <para><b>No call is undone because of its neighbours.</b> Only <see cref="MayBegin"/> knows what earlier calls have
-/// used. A call that begins has its full limits, and its outcome counts whatever later calls do.</para>
+/// used. A call that begins may use its full limits, and its outcome stands regardless of later calls.</para>
 /// <para>A call that does not begin is <em>skipped</em>, with the rest of its request. Replicas need not decide that
 /// alike (see <see cref="Verdict.ProvesFailure"/>). If a request's first call is skipped, the batch refuses or defers
 /// the request. Otherwise its skipped calls are <see cref="ExecutionStatus.NotExecuted"/>.</para>

@@ -31,7 +31,7 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
 
     /// <summary>Writes the value that a delta encodes.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The delta was not made for this source.</exception>
-    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    /// <exception cref="FormatException">The bytes are not a delta.</exception>
     public static void Apply(ReadOnlyMemory<byte> delta, ReadOnlySpan<byte> source, ArrayBufferWriter<byte> value)
     {
         var reader = new WireReader(delta);
@@ -45,7 +45,7 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
     }
 
     /// <summary>True if a delta copies only from within its source, and at most so many bytes in all.</summary>
-    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    /// <exception cref="FormatException">The bytes are not a delta.</exception>
     public static bool Fits(ReadOnlyMemory<byte> delta, int sourceBytes, long maxCopiedBytes)
     {
         var reader = new WireReader(delta);
@@ -60,7 +60,7 @@ internal sealed class ValueDelta(ReadOnlyMemory<byte> source)
     }
 
     /// <summary>Returns the new bytes of a delta for people to read, with three dots in place of each copy.</summary>
-    /// <exception cref="FormatException">The bytes are no delta.</exception>
+    /// <exception cref="FormatException">The bytes are not a delta.</exception>
     public static byte[] Outline(ReadOnlyMemory<byte> delta)
     {
         var reader = new WireReader(delta);

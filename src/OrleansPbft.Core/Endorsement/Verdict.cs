@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Says how many calls of a draft are accepted, and whether the next call fails.</summary>
+/// <summary>States how many calls of a draft are accepted, and whether the next call fails.</summary>
 /// <remarks>
 /// <para>An outcome is accepted with f + 1 equal endorsements. One of the signers is correct, so a correct replica has
 /// computed the outcome from the agreed state.</para>
@@ -75,9 +75,7 @@ internal sealed record Verdict(int Accepted, bool FailsNext, Endorsement[] Proof
     /// <summary>2f + 1, which includes f + 1 correct replicas. Unlike quorums, such sets need not intersect.</summary>
     public static int NeededToFail(ClusterSize cluster) => (2 * cluster.MaxFaulty) + 1;
 
-    /// <summary>
-    /// Finds f + 1 or more endorsements that have the same digest after the given number of calls.
-    /// </summary>
+    /// <summary>Finds f + 1 or more endorsements that have the same digest after the given number of calls.</summary>
     private static Endorsement[]? FindAgreeing(ClusterSize cluster, IEnumerable<Endorsement> endorsements, int calls) =>
         endorsements
             .GroupBy(endorsement => endorsement.After(calls))

@@ -134,7 +134,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
     /// <summary>
     /// Starts a background job for the checkpoint that is due, and collects the result of a finished job.
     /// </summary>
-    /// <remarks>Execution goes on meanwhile, but no further than the next checkpoint.</remarks>
+    /// <remarks>Execution continues meanwhile, but no further than the next checkpoint.</remarks>
     private void AdvanceCheckpoint()
     {
         if (_checkpoint?.Builder != state.SealedCheckpoint)

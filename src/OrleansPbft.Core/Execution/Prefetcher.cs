@@ -3,8 +3,8 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Has a job load the rows of a proposed batch into the tables' caches, while the replica votes on that batch, tries
-/// its grain calls, or executes earlier batches (ADR 0067). The batch is executed once the job has ended.
+/// Starts a job that loads the rows of a proposed batch into the tables' caches, while the replica votes on that batch,
+/// runs its trial, or executes earlier batches (ADR 0067). The batch is executed once the job has ended.
 /// </summary>
 /// <remarks>
 /// A faulty primary can cause at most one job for each sequence number, whose keys and bytes are limited.
@@ -117,7 +117,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         }
     }
 
-    /// <summary>A replica that has not tried the calls reads only these rows.</summary>
+    /// <summary>A replica that has not run the calls reads only these rows.</summary>
     private static IEnumerable<byte[]> ReplacedKeys(BatchOutcome outcome) =>
         outcome.Writes.Where(static write => !write.IsNew).Select(static write => write.Key.ToArray());
 

@@ -116,7 +116,7 @@ internal sealed class ReadHandler(
     /// <summary>
     /// Sends the results of the reads that have run the application's code. No batch was executed meanwhile.
     /// </summary>
-    /// <remarks>An abandoned read gets no answer. Its client then submits the read as an ordered request.</remarks>
+    /// <remarks>An abandoned read is not answered. Its client then submits the read as an ordered request.</remarks>
     /// <param name="isValid">False if the state that the job has read is wrong, or was replaced.</param>
     public void OnJobEnded(ReadJob job, bool isValid)
     {

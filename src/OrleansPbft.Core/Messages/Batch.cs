@@ -38,7 +38,7 @@ internal sealed class Batch
 
     /// <summary>
     /// The outcomes of the batch's grain calls, with the endorsements that prove them. Null before the replicas have
-    /// tried the calls, and in a batch without such calls.
+    /// run the trial, and in a batch without such calls.
     /// </summary>
     public BatchOutcome? Outcome { get; }
 

@@ -23,7 +23,7 @@ internal enum ChunkKind : byte
     Range = 3,
 }
 
-/// <summary>Names a <see cref="Chunk"/>. Encoded: kind (u8) ‖ number (i64).</summary>
+/// <summary>Identifies a <see cref="Chunk"/>. Encoded: kind (u8) ‖ number (i64).</summary>
 internal readonly record struct ChunkId(ChunkKind Kind, long Number)
 {
     public const int EncodedBytes = sizeof(byte) + sizeof(long);

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 /// ⟨DRAFT, v, n, d⟩ with its batch. A <em>draft</em> is a batch whose grain calls the primary asks replicas to run,
 /// before it proposes the batch for slot n (ADR 0063).
 /// </summary>
-/// <remarks>A draft is no vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>
+/// <remarks>A draft is not a vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>
 internal sealed record Draft(View View, SequenceNumber Sequence, Batch Batch, ReplicaId Sender) : IPeerMessage
 {
     public MessageKind Kind => MessageKind.Draft;

@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// A FETCH-CHUNKS message: the sender is fetching the state at a checkpoint, and asks for some of its chunks.
 /// </summary>
 /// <param name="Ids">
-/// At most <see cref="MaxIds"/> distinct chunks. A message without ids gets no answer. It only asks the receiver to
+/// At most <see cref="MaxIds"/> distinct chunks. A message without ids is not answered. It only asks the receiver to
 /// keep that state available for longer.
 /// </param>
 internal sealed record FetchChunks(SequenceNumber Sequence, ImmutableArray<ChunkId> Ids, ReplicaId Sender)

@@ -7,7 +7,7 @@ internal interface IMessage
     Input AsInput();
 }
 
-/// <summary>What a client asks of replicas: a <see cref="Request"/> or a <see cref="Read"/>.</summary>
+/// <summary>A client's message to the replicas: a <see cref="Request"/> or a <see cref="Read"/>.</summary>
 internal interface IClientMessage : IMessage
 {
     /// <summary>The client that sent the message.</summary>

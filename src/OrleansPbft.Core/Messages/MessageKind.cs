@@ -66,7 +66,7 @@ internal enum MessageKind : byte
     /// <summary>HEALTH: a replica's condition, for the health checks of its peers.</summary>
     Health = 20,
 
-    /// <summary>⟨DRAFT, v, n, d⟩ of the primary, with the requests that all replicas are to try.</summary>
+    /// <summary>⟨DRAFT, v, n, d⟩: the primary asks at least f + 1 replicas to run a batch's grain calls.</summary>
     Draft = 21,
 
     /// <summary>⟨ENDORSEMENT, n, d, b, c*, i⟩: the digests of what replica i has computed for a draft.</summary>

@@ -3,8 +3,9 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A NEW-VIEW message, with which a primary begins its view. It has the VIEW-CHANGEs that the primary gathered, and the
-/// decision that follows from them: the checkpoint at which the view starts, and the batches that it proposes again.
+/// A NEW-VIEW message, with which a primary begins its view. It contains the VIEW-CHANGEs that the primary gathered,
+/// and the decision that follows from them: the checkpoint at which the view starts, and the batches that it proposes
+/// again.
 /// </summary>
 /// <param name="ViewChanges">
 /// At least a quorum of VIEW-CHANGEs for this view, in ascending order of their senders.
@@ -14,7 +15,7 @@ namespace OrleansPbft.Core;
 /// result.
 /// </param>
 /// <param name="Envelope">
-/// The signed bytes as received, kept for replicas that missed them. Empty in a message that this replica has made.
+/// The signed bytes as received, kept for replicas that missed them. Empty in a message that this replica has created.
 /// </param>
 internal sealed record NewView(
     View View,

@@ -3,17 +3,17 @@ using System.Text.Unicode;
 
 namespace OrleansPbft;
 
-/// <summary>The outcome of one operation of a request.</summary>
+/// <summary>The execution status of one operation of a request.</summary>
 public enum ExecutionStatus : byte
 {
     /// <summary>The service executed the operation. The data is the service's result.</summary>
     Done = 0,
 
-    /// <summary>The service threw. Nothing changed, and every replica gives the same answer.</summary>
+    /// <summary>The service threw. Nothing changed, and every replica returns the same error.</summary>
     Failed = 1,
 
     /// <summary>
-    /// The service refused the operation as malformed or not allowed, and gave a reason in UTF-8. Nothing changed.
+    /// The service rejected the operation as malformed or not allowed. The data is a UTF-8 reason. Nothing changed.
     /// </summary>
     Rejected = 2,
 
@@ -27,32 +27,47 @@ public enum ExecutionStatus : byte
     NotAgreed = 4,
 
     /// <summary>
-    /// The request ended before this operation, which can safely be sent again. All later operations of the request have
-    /// this status too. Only the sender of a bundle sees it, because the client resends a single call by itself.
+    /// The request ended before this operation, which can safely be sent again. All later operations of the request
+    /// have this status too. Only the sender of a bundle sees this status, because the client resends single calls
+    /// automatically.
     /// </summary>
     NotExecuted = 5,
 
     /// <summary>
-    /// Too few replicas could finish the call. It hangs, ends its process or is in quarantine, or their machines were in
-    /// trouble. Nothing changed, and a later attempt may succeed.
+    /// Too few replicas could finish the call. The call hangs, crashes the process or is quarantined, or the replicas'
+    /// machines had problems. Nothing changed, and a later attempt may succeed.
     /// </summary>
     NotFinished = 6,
 }
 
 /// <summary>One operation's result.</summary>
-/// <param name="Status">The outcome of the operation.</param>
-/// <param name="Data">
-/// The service's result if the operation was done. Otherwise a reason in UTF-8, which may be empty.
-/// </param>
-public readonly record struct OperationResult(ExecutionStatus Status, ReadOnlyMemory<byte> Data)
+public readonly record struct OperationResult
 {
+    internal OperationResult(ExecutionStatus status, ReadOnlyMemory<byte> data)
+    {
+        Status = status;
+        Data = data;
+    }
+
+    /// <summary>The execution status of the operation.</summary>
+    public ExecutionStatus Status { get; internal init; }
+
+    /// <summary>
+    /// The service's result if the operation was done. Otherwise a reason, which may be empty: text in UTF-8, or a
+    /// built-in service's error code (see <c>pbft docs errors</c>). <see cref="ToString"/> shows both as text.
+    /// </summary>
+    public ReadOnlyMemory<byte> Data { get; internal init; }
+
     /// <summary>
     /// The operation's zero-based index in the ledger, the cluster's tamper-evident log of operations. The index is
     /// needed to ask for a receipt, a signed proof that the ledger contains the operation. Null if the operation was
-    /// not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no room for
+    /// not ordered, if the cluster keeps no ledger, or if the operation changed nothing and the ledger had no space for
     /// it (see <c>pbft docs receipts</c>).
     /// </summary>
-    public long? LedgerIndex { get; init; }
+    public long? LedgerIndex { get; internal init; }
+
+    internal void Deconstruct(out ExecutionStatus status, out ReadOnlyMemory<byte> data) =>
+        (status, data) = (Status, Data);
 
     /// <summary>Formats the result for display.</summary>
     /// <returns>
@@ -61,7 +76,10 @@ public readonly record struct OperationResult(ExecutionStatus Status, ReadOnlyMe
     /// </returns>
     public override string ToString()
     {
-        var data = Utf8.IsValid(Data.Span) ? Encoding.UTF8.GetString(Data.Span) : Convert.ToHexStringLower(Data.Span);
+        var data =
+            Status == ExecutionStatus.Rejected ? BuiltInError.Describe(Data.Span)
+            : Utf8.IsValid(Data.Span) ? Encoding.UTF8.GetString(Data.Span)
+            : Convert.ToHexStringLower(Data.Span);
         return Status == ExecutionStatus.Done ? data : $"{Status}: {data}";
     }
 }

@@ -26,7 +26,7 @@ internal sealed class PrePrepare(
     public ReplicaId Sender { get; } = sender;
 
     /// <summary>
-    /// The authenticated bytes as received. They are relayed to peers that lack them, and are evidence if another
+    /// The authenticated bytes as received. They are forwarded to peers that lack them, and are evidence if another
     /// proposal contradicts this one. Empty in a proposal that is not signed yet.
     /// </summary>
     public ReadOnlyMemory<byte> Envelope { get; } = envelope;

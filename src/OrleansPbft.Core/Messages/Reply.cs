@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// What became of a request as a whole. Only <see cref="Executed"/> has results. See <see cref="Session"/> for a
+/// The status of a request as a whole. Only <see cref="Executed"/> carries results. See <see cref="Session"/> for a
 /// session's expiry and window.
 /// </summary>
 internal enum ReplyStatus : byte
@@ -60,7 +60,7 @@ internal enum ReplyStatus : byte
 }
 
 /// <summary>
-/// A REPLY message: one replica's answer to a request. A client accepts an answer once f + 1 replicas give it.
+/// A REPLY message: one replica's answer to a request. A client accepts an answer once f + 1 replicas return it.
 /// </summary>
 /// <param name="View">The sender's last active view, which tells the client who the primary is.</param>
 /// <param name="Sequence">The sequence number at which the request was executed, or zero if it was not.</param>
@@ -77,7 +77,7 @@ internal sealed record Reply(
     ReplicaId Sender
 )
 {
-    /// <summary>Makes the reply to a request that was not executed.</summary>
+    /// <summary>Creates the reply to a request that was not executed.</summary>
     public static Reply Refuse(
         Request request,
         View view,

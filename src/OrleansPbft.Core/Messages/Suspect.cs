@@ -2,8 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>A SUSPECT message: the sender wants a view to end, but keeps voting in that view.</summary>
 /// <remarks>
-/// Unless it is final, a suspicion counts only for a short time, like a lease. The sender repeats it with a new
-/// timestamp while the cause lasts. So replaying an old SUSPECT has no effect.
+/// Unless it is final, a suspicion expires after a short time, like a lease. The sender repeats it with a new timestamp
+/// while the cause lasts. So replaying an old SUSPECT has no effect.
 /// </remarks>
 internal sealed record Suspect(View View, ReplicaId Sender) : IPeerMessage
 {

@@ -20,7 +20,7 @@ internal readonly record struct LogEntry(SequenceNumber Sequence, Digest Digest,
 /// The pre-prepared set (the paper's Q): the accepted digests, in ascending order of sequence number and digest.
 /// </param>
 /// <param name="Envelope">
-/// The signed bytes as received, which a NEW-VIEW includes. Empty in a message that this replica has made.
+/// The signed bytes as received, which a NEW-VIEW includes. Empty in a message that this replica has created.
 /// </param>
 internal sealed record ViewChange(
     View View,

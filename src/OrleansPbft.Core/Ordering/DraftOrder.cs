@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// Sorts the requests of a draft, so that a request on which the replicas disagree delays few other requests.
 /// </summary>
-/// <remarks>All requests after such a request are deferred, because each replica tried them on another state.</remarks>
+/// <remarks>All requests after such a request are deferred, because each replica ran them on another state.</remarks>
 internal sealed class DraftOrder
 {
     private const int MaxEntries = 1024;

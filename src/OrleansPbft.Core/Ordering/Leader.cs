@@ -283,8 +283,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             return false;
         if (_queue.Ready >= _options.MaxBatchSize || _queue.ReadyBytes >= _options.MaxBatchBytes)
             return true;
-        // Replicas try a draft only once they have executed the batch before it. A draft that leaves when that batch is
-        // prepared arrives with its COMMITs. An earlier draft would only wait there, without the requests of two delays.
+        // Replicas run a draft only once they have executed the batch before it. A draft that leaves when that batch is
+        // prepared arrives with its COMMITs. An earlier draft would only wait there, without the requests of two
+        // delays.
         if (_lastEndorsed > SequenceNumber.Max(_highestPrepared, _lastExecuted))
             return false;
 
@@ -371,9 +372,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Asks all replicas, our own included, to try the grain calls of the next batch (ADR 0063). The batch is proposed
+    /// Asks the replicas, our own included, to run the grain calls of the next batch (ADR 0063). The batch is proposed
     /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome. A large draft goes only to our own replica, whose
-    /// <see cref="EndorsementCollector"/> chooses the peers.
+    /// <see cref="EndorsementCollector"/> chooses the peers (ADR 0084).
     /// </summary>
     private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
     {

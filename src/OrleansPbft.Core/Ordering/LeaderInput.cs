@@ -45,7 +45,7 @@ internal readonly struct LeaderInput
 
     public static LeaderInput Tick => new(LeaderInputKind.Tick, null);
 
-    /// <summary>What the wall clock shows; only of kind <see cref="LeaderInputKind.WallClock"/>.</summary>
+    /// <summary>The wall-clock time; valid only for <see cref="LeaderInputKind.WallClock"/>.</summary>
     public Instant WallTime { get; }
 
     public Request Request => (Request)_subject!;

@@ -37,7 +37,7 @@ internal sealed record LeaderUpdate(
     /// <inheritdoc cref="IReplicaState.NullRequested"/>
     public SequenceNumber NullRequested { get; init; }
 
-    /// <summary>Says which requests the replicas must try, in a draft, before they can be proposed.</summary>
+    /// <summary>Determines which requests must be endorsed, in a draft, before they can be proposed.</summary>
     public EndorsedServices Services { get; init; }
 
     /// <summary>

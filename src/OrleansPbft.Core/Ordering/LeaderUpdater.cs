@@ -1,18 +1,18 @@
 namespace OrleansPbft.Core;
 
-/// <summary>How far the primary's last draft of this view has come.</summary>
+/// <summary>The stage that the primary's last draft of this view has reached.</summary>
 internal enum DraftPhase
 {
-    /// <summary>Its batch is executed, or there was no draft.</summary>
+    /// <summary>The draft's batch is executed, or there was no draft.</summary>
     Executed,
 
-    /// <summary>Replicas try its calls.</summary>
+    /// <summary>Replicas are running the draft's calls.</summary>
     Open,
 
     /// <summary>Its batch is proposed. If a view change lost that batch, a second trial would cost little.</summary>
     Proposed,
 
-    /// <summary>Its batch is proposed, but the draft is so old that a second trial could take long.</summary>
+    /// <summary>The draft's batch is proposed, but the draft is so old that a second trial could take long.</summary>
     Slow,
 }
 
@@ -50,13 +50,13 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
         IsPrimary && Replica.IsActive && !Replica.IsDiverged && _divergedIn != Replica.View && !Replica.HasEnded;
 
     /// <summary>
-    /// Has the leader continue after what it proposed before a restart, so that no number is proposed twice.
+    /// Tells the leader to continue after what it proposed before a restart, so that no number is proposed twice.
     /// </summary>
     public void Start() =>
         _nextUnused = _firstFree = SequenceNumber.Max(Replica.HighestOpen, Replica.LastExecuted).Next;
 
     /// <summary>
-    /// Has the leader begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.
+    /// Tells the leader to begin after the re-proposals, because the NEW-VIEW has fixed the batches up to there.
     /// </summary>
     public void OnViewEntered()
     {
@@ -68,7 +68,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
 
     public void OnStateDiverged() => _divergedIn = Replica.View;
 
-    /// <summary>Has a new leader continue after the last accepted proposal of its predecessor.</summary>
+    /// <summary>Tells a new leader to continue after the last accepted proposal of its predecessor.</summary>
     public void OnLeaderReplaced() => (_firstFree, _sent) = (_nextUnused, null);
 
     /// <summary>

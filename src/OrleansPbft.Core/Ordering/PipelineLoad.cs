@@ -1,8 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Tells whether the primary is busy: whether a batch was in flight (proposed and not yet executed) for a good part of
-/// the last period.
+/// Determines whether the primary is busy: whether a batch was in flight (proposed and not yet executed) for a good
+/// part of the last period.
 /// </summary>
 /// <remarks>
 /// A quarter of the time is enough. Clients that wait for an answer before they ask again leave gaps in which nothing

@@ -19,8 +19,8 @@ internal sealed class RequestQueue
     public const int TurnBytes = 4096;
 
     /// <summary>
-    /// What an operation counts for, beside its own bytes. So a turn is worth about 30 short operations, and a batch
-    /// holds about 6,000.
+    /// The bytes charged for an operation, in addition to its own size. So a turn is worth about 30 short operations,
+    /// and a batch holds about 6,000.
     /// </summary>
     public const int OperationBytes = 128;
 

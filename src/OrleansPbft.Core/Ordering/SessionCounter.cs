@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 /// the primary can expect that many requests for its next batch.
 /// </summary>
 /// <param name="period">
-/// How long a session counts: at least this long after its last request, and less than twice as long.
+/// How long a session is counted: at least this long after its last request, and less than twice as long.
 /// </param>
 internal sealed class SessionCounter(TimeSpan period, int maxSize)
 {

@@ -95,7 +95,7 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
     public void OnTrialEnded(bool isFinished) => _timers.OnTrialEnded(Now, isFinished);
 
     /// <summary>
-    /// Handles a SUSPECT. A final SUSPECT counts for ever. Any other SUSPECT counts for one lease, and only if its
+    /// Handles a SUSPECT. A final SUSPECT never expires. Any other SUSPECT is valid for one lease, and only if its
     /// timestamp is recent.
     /// </summary>
     /// <remarks>

@@ -9,7 +9,7 @@ namespace OrleansPbft.Core;
 /// <para>The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
 /// eventually gets enough time. The term ends however well the primary seems to work. It limits the harm of a primary
 /// that is slow or censors clients without being detected (ADR 0042).</para>
-/// <para>A new view discards a trial, and must wait for its end all the same. So a view should not end during one.
+/// <para>A new view discards a running trial, but must still wait for it. A view should thus not end in mid-trial.
 /// Replicas begin a trial at different times, and only the primary knows whether a draft is under way. Therefore the
 /// primary ends its own term, and its peers allow it <em>overtime</em>: as much of the new view's time-out as the
 /// primary has not used. A faulty primary could have wasted that time anyway (ADR 0063).</para>
@@ -94,7 +94,7 @@ internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
     }
 
     /// <summary>
-    /// Pauses the time-outs while this replica tries the grain calls of a draft. A time-out that has expired stays
+    /// Pauses the time-outs while this replica runs the grain calls of a draft. A time-out that has expired stays
     /// expired. The host ends a trial that hangs.
     /// </summary>
     /// <remarks>A new view discards the trial, so a call that is slower than a time-out would otherwise never end.</remarks>

@@ -1,12 +1,20 @@
 using System.Buffers.Binary;
 using System.Globalization;
+using System.Text.Json.Serialization;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
 /// <summary>Identifies a client by the first 16 bytes of SHA-256 of its public key, read big-endian.</summary>
-/// <param name="Value">The 16 bytes as a number.</param>
-public readonly record struct ClientId(UInt128 Value) : IComparable<ClientId>
+[JsonConverter(typeof(ClientIdJson))]
+public readonly record struct ClientId : IComparable<ClientId>
 {
+    /// <summary>Creates an id from its number.</summary>
+    public ClientId(UInt128 value) => Value = value;
+
+    /// <summary>The 16 bytes as a number.</summary>
+    public UInt128 Value { get; }
+
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = 16;
 

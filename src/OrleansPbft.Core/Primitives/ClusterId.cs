@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using System.Text.Json.Serialization;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -6,9 +8,15 @@ namespace OrleansPbft;
 /// Identifies a cluster by 16 bytes of a digest of its membership, which includes the replicas' public keys. Every
 /// signed message includes the id, so no signature is valid in another cluster.
 /// </summary>
-/// <param name="Value">The 16 bytes, read big-endian.</param>
-public readonly record struct ClusterId(UInt128 Value)
+[JsonConverter(typeof(ClusterIdJson))]
+public readonly record struct ClusterId
 {
+    /// <summary>Creates an id from its number.</summary>
+    public ClusterId(UInt128 value) => Value = value;
+
+    /// <summary>The 16 bytes, read big-endian.</summary>
+    public UInt128 Value { get; }
+
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = 16;
 
@@ -20,7 +28,15 @@ public readonly record struct ClusterId(UInt128 Value)
         return new(BinaryPrimitives.ReadUInt128BigEndian(bytes));
     }
 
-    /// <summary>Formats the id for display.</summary>
+    /// <inheritdoc cref="ClientId.TryParse"/>
+    public static bool TryParse(ReadOnlySpan<char> text, out ClusterId id)
+    {
+        var isValid = ClientId.TryParse(text, out var number);
+        id = new(number.Value);
+        return isValid;
+    }
+
+    /// <summary>Formats the id so that <see cref="TryParse"/> can read it.</summary>
     /// <returns>32 lowercase hexadecimal digits.</returns>
     public override string ToString() => Value.ToString("x32", null);
 }

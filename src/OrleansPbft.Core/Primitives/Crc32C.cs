@@ -4,7 +4,8 @@ using System.Numerics;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// CRC-32C (Castagnoli), as in iSCSI and ext4. Many processors have an instruction that takes eight bytes at a time.
+/// CRC-32C (Castagnoli), as in iSCSI and ext4. Many processors have an instruction that processes eight bytes at a
+/// time.
 /// </summary>
 internal static class Crc32C
 {

@@ -5,7 +5,7 @@ using System.Security.Cryptography;
 namespace OrleansPbft;
 
 /// <summary>A digest: SHA-256, or BLAKE3 for the parts of a state. Its 32 bytes are compared by value, never by reference.</summary>
-public readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
+internal readonly struct Digest : IEquatable<Digest>, IComparable<Digest>
 {
     /// <summary>Length in bytes.</summary>
     internal const int Bytes = 32;

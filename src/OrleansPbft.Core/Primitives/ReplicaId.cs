@@ -1,9 +1,17 @@
+using System.Text.Json.Serialization;
+
 namespace OrleansPbft;
 
 /// <summary>Identifies one of a cluster's n replicas.</summary>
-/// <param name="Index">The replica's index, from 0 to n - 1. A cluster has at most 64 replicas.</param>
-public readonly record struct ReplicaId(int Index) : IComparable<ReplicaId>
+public readonly record struct ReplicaId : IComparable<ReplicaId>
 {
+    /// <summary>Creates the id of the replica with this index.</summary>
+    [JsonConstructor]
+    public ReplicaId(int index) => Index = index;
+
+    /// <summary>The replica's index, from 0 to n - 1.</summary>
+    public int Index { get; }
+
     /// <inheritdoc/>
     public int CompareTo(ReplicaId other) => Index.CompareTo(other.Index);
 

@@ -1,11 +1,20 @@
+using System.Text.Json.Serialization;
+using OrleansPbft.Core;
+
 namespace OrleansPbft;
 
 /// <summary>
 /// The position of a batch in the order that all correct replicas execute. The first batch has the number 1.
 /// </summary>
-/// <param name="Value">0 (nothing yet) or more.</param>
-public readonly record struct SequenceNumber(long Value) : IComparable<SequenceNumber>
+[JsonConverter(typeof(SequenceNumberJson))]
+public readonly record struct SequenceNumber : IComparable<SequenceNumber>
 {
+    /// <summary>Creates a sequence number.</summary>
+    public SequenceNumber(long value) => Value = value;
+
+    /// <summary>The number: 0 before the first batch, otherwise positive.</summary>
+    public long Value { get; }
+
     /// <summary>Before the first batch.</summary>
     internal static SequenceNumber Zero => new(0);
 

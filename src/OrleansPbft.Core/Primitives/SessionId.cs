@@ -16,7 +16,7 @@ internal readonly record struct SessionId(long Value)
     /// <summary>No request of the session is executed once the agreed time has reached this instant.</summary>
     public Instant Expiry => new((Value >> RandomBits) * MicrosecondsPerSecond);
 
-    /// <summary>Makes an id. The expiry is rounded down to a second.</summary>
+    /// <summary>Creates an id. The expiry is rounded down to a second.</summary>
     public static SessionId Create(Instant expiry, int random) =>
         new(
             (Math.Clamp(expiry.Microseconds / MicrosecondsPerSecond, 1, uint.MaxValue) << RandomBits)

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What <see cref="Math"/> lacks for <see cref="TimeSpan"/>.</summary>
+/// <summary><see cref="Math"/>-style helpers for <see cref="TimeSpan"/>.</summary>
 internal static class TimeSpans
 {
     public static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;

@@ -1,12 +1,20 @@
+using System.Text.Json.Serialization;
+
 namespace OrleansPbft;
 
 /// <summary>
 /// A period in which one replica is the primary: the replica whose index is the view's number modulo n. The number
 /// starts at 0, and only grows until the cluster's configuration changes. It then starts at 0 again.
 /// </summary>
-/// <param name="Number">0 or more. One view change a second would take 292 billion years to exhaust it.</param>
-public readonly record struct View(long Number) : IComparable<View>
+public readonly record struct View : IComparable<View>
 {
+    /// <summary>Creates the view with this number.</summary>
+    [JsonConstructor]
+    public View(long number) => Number = number;
+
+    /// <summary>The view number, from 0. At one view change a second, it lasts 292 billion years.</summary>
+    public long Number { get; }
+
     /// <summary>The view every cluster starts in.</summary>
     internal static View Initial => new(0);
 

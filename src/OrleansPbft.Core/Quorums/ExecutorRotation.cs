@@ -5,9 +5,9 @@ namespace OrleansPbft.Core;
 /// (ADR 0084). The choice affects only speed. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The replicas that have been waited for least are chosen. So a replica that answers late on purpose takes no more of
-/// the asker's time than any other. If the chosen replicas were not enough, the next rounds go to all. The number of those
-/// rounds doubles with each failure, so a replica that lies spoils few rounds.
+/// The replicas that caused the least waiting time are chosen. A deliberately slow replica thus costs the sender no
+/// more time than any other. If the chosen replicas do not suffice, the next rounds go to all replicas. The number of
+/// those rounds doubles with each failure, so a replica that lies spoils few rounds.
 /// </remarks>
 /// <param name="count">How many of the candidates to choose.</param>
 /// <param name="turn">How far a chosen replica's time may get ahead before it is replaced. Long turns keep its caches warm.</param>

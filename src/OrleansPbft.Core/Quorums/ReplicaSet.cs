@@ -1,17 +1,22 @@
+using System.Collections;
 using System.Numerics;
 
 namespace OrleansPbft;
 
 /// <summary>
-/// A set of replicas as 64 bits. Votes are counted with it, because a replica that is added twice counts once.
+/// An immutable set of replicas. Votes are counted with it, because a replica that is added twice counts once.
 /// </summary>
-/// <param name="Bits">Bit i is replica i.</param>
-public readonly record struct ReplicaSet(ulong Bits)
+public readonly record struct ReplicaSet : IReadOnlyCollection<ReplicaId>
 {
-    /// <summary>No replica.</summary>
+    internal ReplicaSet(ulong bits) => Bits = bits;
+
+    /// <summary>Bit i is replica i.</summary>
+    internal ulong Bits { get; }
+
+    /// <summary>The empty set.</summary>
     public static ReplicaSet Empty => default;
 
-    /// <summary>The number of replicas in the set, from 0 to 64.</summary>
+    /// <summary>The number of replicas in the set.</summary>
     public int Count => BitOperations.PopCount(Bits);
 
     /// <summary>Replicas 0 .. <paramref name="count"/> - 1.</summary>
@@ -26,7 +31,7 @@ public readonly record struct ReplicaSet(ulong Bits)
     /// <summary>This set without those of <paramref name="others"/>.</summary>
     internal ReplicaSet Except(ReplicaSet others) => new(Bits & ~others.Bits);
 
-    /// <summary>Tests for a replica, whose index must be 0 to 63.</summary>
+    /// <summary>Tests whether the set contains a replica.</summary>
     /// <returns>True if <paramref name="replica"/> is in the set.</returns>
     public bool Contains(ReplicaId replica) => (Bits & (1UL << replica.Index)) != 0;
 
@@ -34,9 +39,17 @@ public readonly record struct ReplicaSet(ulong Bits)
     /// <returns>An enumerator that yields them in ascending order.</returns>
     public Enumerator GetEnumerator() => new(Bits);
 
+    IEnumerator<ReplicaId> IEnumerable<ReplicaId>.GetEnumerator()
+    {
+        foreach (var replica in this)
+            yield return replica;
+    }
+
+    IEnumerator IEnumerable.GetEnumerator() => this.AsEnumerable().GetEnumerator();
+
     /// <summary>Lists the replicas in the set.</summary>
     /// <returns>A new array of their indexes, in ascending order.</returns>
-    public int[] ToIndexes()
+    internal int[] ToIndexes()
     {
         var indexes = new int[Count];
         var next = 0;
@@ -48,10 +61,12 @@ public readonly record struct ReplicaSet(ulong Bits)
     /// <inheritdoc/>
     public override string ToString() => $"{{{string.Join(",", ToIndexes())}}}";
 
-    /// <summary>Walks a set without allocating.</summary>
-    public struct Enumerator(ulong bits)
+    /// <summary>Enumerates a set without allocating.</summary>
+    public struct Enumerator
     {
-        private ulong _rest = bits;
+        private ulong _rest;
+
+        internal Enumerator(ulong bits) => _rest = bits;
 
         /// <summary>The replica at the enumerator's position.</summary>
         public ReplicaId Current { get; private set; }

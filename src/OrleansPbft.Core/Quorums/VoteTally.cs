@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What counting a vote did.</summary>
+/// <summary>The result of counting a vote.</summary>
 internal enum VoteOutcome
 {
     /// <summary>The replica's first vote here.</summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Has each slot decided soon in which this replica has endorsed a draft or accepted requests.</summary>
+/// <summary>Forces a prompt decision of each slot where this replica endorsed a draft or accepted requests.</summary>
 /// <remarks>
 /// <para>A view change may choose any batch that one correct replica has accepted, however old the batch is. So in an
 /// idle cluster, a faulty primary could show a batch to one backup, and decide hours later whether that batch is

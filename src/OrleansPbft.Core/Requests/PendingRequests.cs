@@ -37,8 +37,8 @@ internal sealed class PendingRequests(ProtocolOptions options)
     }
 
     /// <summary>
-    /// Chooses a request to evict, so that a client with no waiting requests gets in. The victim is the newest request
-    /// of the client that uses the most capacity.
+    /// Chooses a request to evict, so that a client with no waiting requests is admitted. The victim is the newest
+    /// request of the client that uses the most capacity.
     /// </summary>
     /// <returns>
     /// Null if the new request's client already has a request waiting, or if no client uses more than the new request

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>What a replica's thread spends its time on.</summary>
+/// <summary>The kinds of work that a replica's thread performs.</summary>
 internal enum WorkloadKind
 {
     /// <summary>Time-outs, making batches, and whatever has no other kind.</summary>

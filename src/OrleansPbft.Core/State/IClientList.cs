@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service whose state says which clients may use the cluster: the <em>access list</em>. No replica executes the
+/// A service whose state lists which clients may use the cluster: the <em>access list</em>. No replica executes the
 /// requests of an unlisted client.
 /// </summary>
 internal interface IClientList
@@ -54,6 +54,6 @@ internal interface IClientList
     /// </summary>
     bool IsInherited(ClientId client);
 
-    /// <summary>Removes an inherited key for good. It does nothing with any other key.</summary>
+    /// <summary>Removes an inherited key permanently. It does nothing with any other key.</summary>
     void RemoveInherited(ClientId client);
 }

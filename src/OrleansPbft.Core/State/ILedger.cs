@@ -22,7 +22,8 @@ internal interface ILedger
     long Retention { get; set; }
 
     /// <summary>
-    /// Returns true if a request has only reads of the ledger to which the access rules of grain classes can apply.
+    /// Returns true if the cluster has grains, and the request only reads ledger entries. The grain classes decide what
+    /// such a read returns, and a replay may use another build. Its results are therefore not stored.
     /// </summary>
     bool DependsOnProgram(Request request);
 

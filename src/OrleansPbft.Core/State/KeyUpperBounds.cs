@@ -7,9 +7,9 @@ namespace OrleansPbft.Core;
 /// not ask the storage whether each new key exists. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// A group is the keys that are equal up to their last slash. This cache takes no promise from a service: a scan of the
-/// checkpoint proves where a group ends, and each row that enters a later checkpoint moves that end. So no result
-/// depends on the cache.
+/// A group is the keys that are equal up to their last slash. This cache relies on no guarantee from a service: a scan
+/// of the checkpoint proves where a group ends, and each row that enters a later checkpoint moves that end. So no
+/// result depends on the cache.
 /// </remarks>
 internal sealed class KeyUpperBounds(byte table)
 {

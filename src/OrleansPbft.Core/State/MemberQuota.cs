@@ -10,8 +10,8 @@ internal sealed record QuotaMembers(
 );
 
 /// <summary>
-/// How much each member has added to the state, and may add, when a batch begins (ADR 0087). A member at its limit finds
-/// the state full, and the others do not. Any thread may use it.
+/// Each member's usage and quota of the state, as of the start of a batch (ADR 0087). The state counts as full only for
+/// a member that has reached its quota. Thread-safe.
 /// </summary>
 internal sealed class MemberQuota
 {
@@ -57,7 +57,7 @@ internal sealed class GrowthCounters
 {
     private readonly Dictionary<string, long> _bytes = [];
 
-    /// <param name="member">Null for growth that counts for nobody.</param>
+    /// <param name="member">Null for growth that is charged to no member.</param>
     /// <param name="bytes">Negative for a credit.</param>
     public void Add(string? member, long bytes)
     {
@@ -76,7 +76,7 @@ internal sealed class GrowthCounters
 
     /// <summary>Returns the counters after the batch.</summary>
     /// <remarks>
-    /// No counter falls below zero, so nobody saves up room by deleting the data of others. Those others would then stay
+    /// No counter falls below zero, so nobody earns quota by deleting the data of others. Those others would then stay
     /// charged for data that is gone, so all counters shrink alike when their sum exceeds what exists.
     /// </remarks>
     /// <param name="size">The size of the services whose growth counts.</param>

@@ -31,7 +31,8 @@ internal sealed class OperationRunner(
 
     /// <summary>Returns the result of an operation that has thrown. A reason that does not fit is left out.</summary>
     /// <remarks>The text of an unexpected exception may differ between runtimes, so the result has none of it.</remarks>
-    public static OperationResult ResultOf(Exception failure, ProtocolOptions options)
+    /// <param name="error">Replaces the message. Grain calls run before ordering, so they keep the text.</param>
+    public static OperationResult ResultOf(Exception failure, ProtocolOptions options, BuiltInError? error = null)
     {
         var (status, reason) = failure switch
         {
@@ -40,7 +41,7 @@ internal sealed class OperationRunner(
             NotExecutedException => (ExecutionStatus.NotExecuted, ""),
             _ => (ExecutionStatus.Failed, ""),
         };
-        var data = Encoding.UTF8.GetBytes(reason);
+        var data = error?.Bytes ?? Encoding.UTF8.GetBytes(reason);
         return new(status, data.Length <= options.MaxResultDataBytes ? data : []);
     }
 
@@ -76,9 +77,8 @@ internal sealed class OperationRunner(
         {
             var service = services[ServiceAddress.Take(ref operation, services.Length)];
             if (_configuration?.IsProgramAgreed == false && service != _configuration)
-                throw new OperationRejectedException("The replicas have yet to agree on their program.");
-            var machine =
-                service as IStateMachine ?? throw new OperationRejectedException(EndorsedServices.MixedRequest);
+                throw BuiltInError.Reject("program-not-agreed");
+            var machine = service as IStateMachine ?? throw EndorsedServices.MixedRequest.ToRejection();
             if (isRead)
                 machine.Query(operation, context.Client, Results);
             else
@@ -88,7 +88,8 @@ internal sealed class OperationRunner(
         catch (Exception failure)
             when (isRead || failure is OperationRejectedException || !ReplicatedState.IsOfThisMachine(failure))
         {
-            var (status, reason) = ResultOf(failure, options);
+            var error = failure is OperationRejectedException ? BuiltInError.Of(failure) : null;
+            var (status, reason) = ResultOf(failure, options, error);
             if (status is ExecutionStatus.Rejected or ExecutionStatus.Failed)
                 onFailed(operation, failure);
             _failedWork += status == ExecutionStatus.ResultTooLarge ? options.MaxResultBytes : Work.OfFailure;

@@ -577,7 +577,7 @@ internal sealed class ReplicatedState
         var calls = agreed is null ? SettledCalls.None : Settle(batch, agreed, ownTrial);
         foreach (var request in batch.Requests)
         {
-            // A client that is charged much processing time gets throttled. A faulty primary could cause that by
+            // A client that is charged much processing time is throttled. A faulty primary could cause that by
             // proposing a correct client's request again and again. So only the replica that proposed the batch charges
             // the client for a request that is not executed.
             using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);

@@ -70,7 +70,7 @@ internal readonly struct RequestAdmission(ReplicatedState state, SessionTable se
             : Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
     }
 
-    /// <summary>Says for each tried request of a draft whether its batch will admit the request.</summary>
+    /// <summary>Predicts, for each request of a draft that needs a trial, whether its batch will admit it.</summary>
     /// <remarks>
     /// Earlier requests of the batch may open sessions and move their windows, or may be skipped. A request counts as
     /// admitted only if it is admitted in either case. Being too strict is safe, because it only defers the request.

@@ -5,15 +5,15 @@ namespace OrleansPbft.Core;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>All that is cached is true of the current checkpoint, or is hidden by a change that its <see cref="TableBuffer"/>
-/// still has. So the cache changes no result. The storage is read outside the lock, and a row is cached only if the
+/// <para>Each cached row matches the current checkpoint, or is shadowed by a change that the <see cref="TableBuffer"/>
+/// still holds. So the cache changes no result. The storage is read outside the lock, and a row is cached only if the
 /// checkpoint is still the same afterwards.</para>
 /// <para>Small rows are packed into pages, because an object for each would double their memory and keep the garbage
 /// collector busy. The pages form a queue. When the oldest page is evicted, its rows that were used get a second
 /// chance in the newest. That order does not depend on hash codes, so a simulation reads the same rows in every
 /// run.</para>
 /// </remarks>
-/// <param name="maxBytes">About how much memory the cache may take.</param>
+/// <param name="maxBytes">About how much memory the cache may use.</param>
 internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxBytes)
 {
     /// <summary>About how much memory a cached row takes beside its bytes.</summary>
@@ -217,7 +217,7 @@ internal sealed class RowCache(StateSnapshot checkpoint, byte table, long maxByt
         public int Memory => OverheadBytes + Packed.Length + (Large?.Encoded.Length ?? 0);
     }
 
-    /// <summary>The place of a cached row.</summary>
+    /// <summary>The location of a cached row.</summary>
     private readonly record struct Slot(Page Page, int Offset)
     {
         public bool IsUsed

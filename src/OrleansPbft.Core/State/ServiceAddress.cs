@@ -38,10 +38,7 @@ internal static class ServiceAddress
     {
         if (services == 1)
             return 0;
-        var service = Find(operation, services)
-            ?? throw new OperationRejectedException(
-                $"The operation does not begin with the number of one of the cluster's {services} services."
-            );
+        var service = Find(operation, services) ?? throw BuiltInError.Reject("service-unknown", services);
         operation = operation[1..];
         return service;
     }

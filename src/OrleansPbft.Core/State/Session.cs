@@ -19,7 +19,7 @@ internal enum RequestState
 }
 
 /// <summary>The result of an executed request.</summary>
-/// <param name="Results">Its encoded results; null when they were dropped to save room.</param>
+/// <param name="Results">Its encoded results; null when they were dropped to save space.</param>
 internal sealed record CachedReply(long Number, SequenceNumber Sequence, Digest Request, ReadOnlyMemory<byte>? Results);
 
 /// <summary>

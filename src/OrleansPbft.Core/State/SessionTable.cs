@@ -40,7 +40,7 @@ internal sealed class SessionTable(ProtocolOptions options)
     private (long Session, UInt128 Client) _lastReleased; // the sessions up to this one are removable
     private long _resultBytes;
 
-    /// <summary>The key of the one row that is no session's: that of <see cref="Growth"/>.</summary>
+    /// <summary>The key of the one row that belongs to no session. It stores <see cref="Growth"/>.</summary>
     public static ReadOnlySpan<byte> GrowthKey => [0];
 
     public int Count => _sessions.Count;

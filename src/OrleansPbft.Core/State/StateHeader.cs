@@ -26,7 +26,7 @@ internal readonly record struct StateHeader(Instant Timestamp, ImmutableArray<St
         (2 * sizeof(long)) + Digest.Bytes + (2 * ContentDescriptor.EncodedBytes) + sizeof(byte);
     private const int MinTableBytes = sizeof(byte) + (2 * sizeof(long)) + sizeof(ushort);
 
-    /// <summary>What the header says of one table.</summary>
+    /// <summary>The header's summary of one table.</summary>
     internal readonly record struct Table(string Name, long Count, long Size, ImmutableArray<byte> Header);
 
     /// <summary>The previous checkpoint; the default value for a cluster's first state.</summary>

@@ -7,12 +7,10 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal static class StateQuota
 {
-    private const string Growth = "and this call would make it larger. Reads and deletions work. Delete something";
-
     /// <summary>The error message for an operation that would enlarge a state at its quota.</summary>
-    public static string Refusal => Describe(default, Growth);
+    public static string Refusal => new BuiltInError("state-full").ToString();
 
-    /// <summary>Makes the error message for an operation that finds the state full.</summary>
+    /// <summary>Makes the error message for a grain call that finds the state full.</summary>
     /// <param name="consequence">Stands between the limit that was reached, and the option that raises it.</param>
     public static string Describe(in OperationContext context, string consequence) =>
         context.Quota?.IsAtLimit(context.Member) == true
@@ -23,6 +21,8 @@ internal static class StateQuota
     public static void Require(in OperationContext context, long sizeBefore, long size)
     {
         if (context.IsStateFull && size > sizeBefore)
-            throw new OperationRejectedException(Describe(context, Growth));
+            throw context.Quota?.IsAtLimit(context.Member) == true
+                ? BuiltInError.Reject("member-share-full", context.Member)
+                : BuiltInError.Reject("state-full");
     }
 }

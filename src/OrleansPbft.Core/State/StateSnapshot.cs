@@ -43,7 +43,7 @@ internal sealed class StateSnapshot(
     public (StateSnapshot Previous, ChangeSet Changes)? Unsaved { get; set; }
 
     /// <summary>
-    /// Makes a snapshot of empty tables, as the base on which a cluster's first state is built. The snapshot is not a
+    /// Creates a snapshot of empty tables, as the base on which a cluster's first state is built. The snapshot is not a
     /// checkpoint.
     /// </summary>
     public static StateSnapshot Empty(IEnumerable<string> names, IStateStorage storage)

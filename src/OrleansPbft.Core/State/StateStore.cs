@@ -20,7 +20,7 @@ internal sealed class StateStore
 
     /// <summary>
     /// The key space for metadata: the rows at <see cref="SalvageKey"/>, <see cref="CheckpointKey"/> and
-    /// <see cref="VerifiedKey"/>, and the size of the <see cref="ChangeHistory"/>.
+    /// <see cref="VerifiedKey"/>, and the size of the <see cref="ChangeSetLog"/>.
     /// </summary>
     public const byte MarkSpace = 0xF1;
 
@@ -46,7 +46,7 @@ internal sealed class StateStore
 
     public IStateStorage Storage { get; }
 
-    public ChangeHistory History { get; }
+    public ChangeSetLog History { get; }
 
     /// <summary>The stored checkpoint, or the target of an unfinished transfer; null if there is neither.</summary>
     public CheckpointId? Id { get; private set; }
@@ -88,7 +88,7 @@ internal sealed class StateStore
 
     /// <summary>
     /// Counts the rows of all key spaces by reading them, including the range index and the
-    /// <see cref="ChangeHistory"/>.
+    /// <see cref="ChangeSetLog"/>.
     /// </summary>
     /// <inheritdoc cref="IRowReader.Get"/>
     public static long CountRows(IRowReader rows) =>

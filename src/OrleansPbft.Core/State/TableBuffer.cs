@@ -252,13 +252,13 @@ internal sealed class TableBuffer
         /// <summary>The most keys that one scan may have to sort.</summary>
         private const int MaxUnsorted = 131_072;
 
-        /// <summary>Limits the memory of packed rows that were changed again, and so count for no weight.</summary>
+        /// <summary>Limits the memory of packed rows that were changed again, and so add no weight.</summary>
         private const int MaxPackedBytes = 16 << 20;
 
         // Maps each key's row at the start of the interval to its current row.
         private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);
 
-        // Has only the first change of each key, so that a row which changes again and again cannot fill it.
+        // Holds only the first change of each key, so that a row which changes again and again cannot fill it.
         private RowArena _arena = new(MaxPackedBytes);
 
         // Each key of _rows is in one of these two.
@@ -346,7 +346,7 @@ internal sealed class TableBuffer
 }
 
 /// <summary>
-/// The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica gives the job up.
+/// The right of a <see cref="ServiceJob"/> to read a replica's tables, until the replica abandons the job.
 /// </summary>
 internal sealed class TableLease
 {

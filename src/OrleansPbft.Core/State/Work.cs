@@ -1,12 +1,10 @@
 namespace OrleansPbft.Core;
 
-/// <summary>
-/// The prices and limits of execution after ordering. A byte of a result is one unit.
-/// </summary>
+/// <summary>The prices and limits of execution after ordering. A byte of a result is one unit.</summary>
 /// <remarks>
 /// They decide which requests a batch defers or refuses, so replicas with different numbers would reach different
-/// states. A change needs a new format version (<see cref="FormatVersions"/>). Grain code has a table of its own, which
-/// may change. Its steps count as one unit each, but only in trials and reads.
+/// states. A change needs a new format version (<see cref="FormatVersions"/>). Grain code has a separate price table,
+/// which may change. Its steps count as one unit each, but only in trials and reads.
 /// </remarks>
 internal static class Work
 {

@@ -341,7 +341,7 @@ internal sealed class StateDownload
     private sealed record ChainedCheckpoint(CheckpointId Id, StateHeader Header);
 }
 
-/// <summary>What became of a chunk that a donor sent.</summary>
+/// <summary>The result of processing a chunk that a donor sent.</summary>
 internal enum ChunkOutcome
 {
     /// <summary>The chunk was wanted and is verified. It was taken.</summary>

@@ -79,7 +79,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
     }
 
     /// <summary>Adopts a verified cluster file if the file has later epochs than <see cref="Newest"/>.</summary>
-    /// <exception cref="InvalidDataException">The file contradicts the history that this member knows.</exception>
+    /// <exception cref="InvalidDataException">The file contradicts the epochs that this member knows.</exception>
     public void Learn(ClusterFile file)
     {
         lock (_gate)
@@ -128,7 +128,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         }
         catch (Exception failure) // any exception here would also stop the member in the proposed epoch
         {
-            return $"It cannot build what that epoch needs: {failure.GetType().Name}: {failure.Message}";
+            return $"The silo cannot create the components for that epoch: {failure.GetType().Name}: {failure.Message}";
         }
     }
 
@@ -273,7 +273,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         var problems = AgreedParameters.Merge(host.Options, configuration.Options).Problems();
         return problems.Count == 0
             ? null
-            : $"Its own settings do not fit the agreed options. {string.Join(' ', problems)} Change them, and restart it.";
+            : $"The silo's own settings conflict with the agreed options. {string.Join(' ', problems)} Change the settings, and restart the silo.";
     }
 
     private string? FindObstacle(MemberStanding standing, ClusterConfiguration configuration)
@@ -282,7 +282,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
         return standing switch
         {
             MemberStanding.Joining =>
-                $"{folder.Member} is no member yet. It joins by itself once a proposal has added it.",
+                $"{folder.Member} is not a member yet. It joins automatically once a proposal has added it.",
             MemberStanding.Removed =>
                 $"{folder.Member} was removed, and its voting key is erased. The log says when this silo is safe to stop, if it can dial the members to ask them.",
             MemberStanding.Superseded =>
@@ -292,7 +292,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
                 $"The identity key of {folder.Member} is {configuration.Find(folder.Member)!.IdentityKey.Fingerprint}, which is not in {folder.Path}. "
                     + "Put it there and restart, or have it replaced: pbft members rotate identity",
             MemberStanding.Renewing =>
-                $"It waits for the epoch that has its new voting key. If 'declare-lost' has failed, stop this silo, rename its journal directory, and run it again: {host.DeclareLostCommand}",
+                $"The silo is waiting for the epoch that contains its new voting key. If 'declare-lost' has failed, stop this silo, rename its journal directory, and run it again: {host.DeclareLostCommand}",
             _ when configuration.DescribeDifference(host.Program) is { } difference =>
                 $"It has another program than the agreed one: {difference}. Start the agreed build. If an upgrade to this one is under way, it joins by itself.",
             _ => FindProblemWithOptions(configuration),
@@ -346,7 +346,7 @@ internal sealed class EpochManager(INodeEnvironment host, NodeScheduler schedule
 
         // If the replica has halted, or the silo was restarted with new application code too early, this process cannot
         // replay its journal to compute the next epoch's initial state. Few other journals may have that state, and a
-        // handover gives up this journal for good. So the handover waits until f + 1 replicas, at least one of them
+        // handover gives up this journal permanently. So the handover waits until f + 1 replicas, at least one of them
         // correct, report that they have the state.
         var working = replica is { Halted: null } ? replica : null;
         if (working is null && Standing == MemberStanding.Voting && !await HasWeakQuorumAsync(newest))

@@ -6,7 +6,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The files, network and factories that a <see cref="PbftNode"/> gets from its process, which is a silo or a
+/// The files, network and factories that a <see cref="PbftNode"/> receives from its process, which is a silo or a
 /// simulation. Only the node decides when the epoch changes.
 /// </summary>
 /// <remarks>The methods are called on the node's thread, so long operations must be asynchronous.</remarks>
@@ -35,7 +35,7 @@ internal interface INodeEnvironment
     /// <summary>Creates the context of an epoch by calling <see cref="EpochContext.CreateMember"/>.</summary>
     EpochContext CreateCluster(ClusterFile file, KeyPair? votingKey, string? inactive, ClusterConfiguration? proposed);
 
-    /// <summary>Makes the services and the replica of an epoch.</summary>
+    /// <summary>Creates the services and the replica of an epoch.</summary>
     /// <param name="journal">Null for the dry run of a proposed epoch, whose replica never runs.</param>
     ReplicaHost CreateReplica(EpochContext cluster, RecoveredJournal? journal);
 
@@ -123,7 +123,7 @@ internal interface IMemberNetwork
     /// Asks a peer for epoch certificates, and returns the cluster file of <paramref name="known"/> extended by the
     /// certified epochs.
     /// </summary>
-    /// <exception cref="InvalidDataException">The peer's certificates contradict the known history.</exception>
+    /// <exception cref="InvalidDataException">The peer's certificates contradict the known epochs.</exception>
     Task<ClusterFile> FollowAsync(EpochContext known, ReplicaId peer);
 
     /// <summary>Asks the members of a file's newest epoch for their status. Those that do not answer are left out.</summary>

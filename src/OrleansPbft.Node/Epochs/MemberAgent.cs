@@ -71,7 +71,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
                     or not PbftException;
             var reason =
                 failure is PbftNotListedException
-                    ? $"The cluster does not list its client. Put the listed key in place of {ConfigFolder.ClientKey} in {Folder.Path}, and restart the silo. Or have another member run 'pbft keys allow' for it."
+                    ? $"The cluster does not list this silo's client key. Put the listed key in place of {ConfigFolder.ClientKey} in {Folder.Path}, and restart the silo. Or have another member run 'pbft keys allow' for it."
                     : failure.Message;
             if (IsNewMessage("", reason))
                 host.Log.ReportFailed(isUnexpected ? LogLevel.Warning : LogLevel.Debug, reason);
@@ -162,7 +162,7 @@ internal sealed class MemberAgent(INodeEnvironment host, EpochManager epochs, No
     private string? FindObstacle(ClusterConfiguration current, ClusterConfiguration next, KeyPair? identity)
     {
         if (identity is null)
-            return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {Folder.Path}. A new one belongs into {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
+            return $"The identity key {next.Find(Member)!.IdentityKey.Fingerprint} is not in {Folder.Path}. A new key belongs in {ConfigFolder.NextOf(ConfigFolder.IdentityKey)}.";
         if (
             next.DescribeDifference(host.Program) is not null
             && next.DescribeDifference(Folder.LoadNextProgram() ?? host.Program) is { } difference

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Shares a replica's time among the organisations, and each organisation's part among its keys (ADR 0081). The client
-/// port, the inbox, the reads and the leader serve clients in turns, and skip those that this class throttles.
+/// Divides a replica's time among the organisations, and each one's share among its client keys (ADR 0081). The client
+/// port, the inbox, the reads and the leader serve clients round-robin, and skip those that this class throttles.
 /// Thread-safe.
 /// </summary>
 /// <param name="organisationOf">See <see cref="ReplicatedState.OrganisationOf"/>. By default each client is its own.</param>

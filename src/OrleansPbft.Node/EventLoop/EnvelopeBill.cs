@@ -84,7 +84,7 @@ internal struct EnvelopeBill(int envelopeBytes)
 
     /// <summary>
     /// True if the replica stored a sequence number's first PRE-PREPARE, but did not vote for it. The sender is not
-    /// charged, because a correct peer may have relayed that message from a faulty primary.
+    /// charged, because a correct peer may have forwarded that message from a faulty primary.
     /// </summary>
     private static bool IsKept(in Input message, in ProtocolEvent ignored) =>
         message.Kind == InputKind.PrePrepare

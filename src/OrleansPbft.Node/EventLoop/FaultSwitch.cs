@@ -7,7 +7,7 @@ namespace OrleansPbft.Node;
 /// Thread-safe.
 /// </summary>
 /// <param name="replica">The replica.</param>
-/// <param name="sink">Takes the messages that the faulty replica sends.</param>
+/// <param name="sink">Receives the messages that the faulty replica sends.</param>
 /// <param name="time">The clock for messages that are held back.</param>
 internal sealed class FaultSwitch(ReplicaId replica, IEnvelopeSink sink, TimeProvider time)
 {

@@ -2,11 +2,11 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>A key or an organisation, as a <see cref="StartTimeFairQueue"/> sees it. Not thread-safe.</summary>
+/// <summary>A client key or an organisation in a <see cref="StartTimeFairQueue"/>. Not thread-safe.</summary>
 /// <remarks>
 /// A client that waits for each answer has no message at the replica most of the time. So, as in anticipatory disk
 /// scheduling (Iyer and Druschel, 2001), a flow with short think times stays backlogged between its messages. A token
-/// bucket decides that: each message adds credit, and think time uses it up. A flow without credit is light.
+/// bucket decides that: each message adds credit, and think time uses it up. A flow without credit is classed as light.
 /// </remarks>
 internal class Flow
 {

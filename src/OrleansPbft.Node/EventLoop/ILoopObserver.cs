@@ -42,17 +42,13 @@ internal interface ILoopObserver
     /// <returns>The trace context to send along with it; default for none.</returns>
     ActivityContext OnPerforming(Instant now, in Effect effect) => default;
 
-    /// <summary>
-    /// A message, or an envelope of another sender, is about to be sent to replicas.
-    /// </summary>
+    /// <summary>A message, or an envelope of another sender, is about to be sent to replicas.</summary>
     void OnSending(Instant now, ReplicaSet to, in Effect effect) { }
 
     /// <summary>Replies to requests are about to be sent.</summary>
     void OnReplying(ReadOnlySpan<Reply> replies) { }
 
-    /// <summary>
-    /// The replies were sent, or a fault altered or withheld them.
-    /// </summary>
+    /// <summary>The replies were sent, or a fault altered or withheld them.</summary>
     /// <param name="now">When the sending began.</param>
     /// <param name="replies">The replies that a correct replica would have sent.</param>
     /// <param name="fate">Whether the replies were sent, altered or withheld.</param>
@@ -89,14 +85,14 @@ internal enum DropReason : byte
     /// <summary>The envelope's origin is neither a client nor a replica of this cluster.</summary>
     UnknownOrigin,
 
-    /// <summary>This replica has stopped for good.</summary>
+    /// <summary>This replica has stopped permanently.</summary>
     Halted,
 
     /// <summary>This replica simulates a crash, as an injected fault.</summary>
     Crashed,
 }
 
-/// <summary>What became of the replies that a correct replica would have sent.</summary>
+/// <summary>What an injected fault did to the replies that a correct replica would have sent.</summary>
 internal enum ReplyFate
 {
     /// <summary>The replies were sent unchanged.</summary>

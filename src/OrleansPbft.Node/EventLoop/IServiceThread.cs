@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Runs the application's code for one replica, beside that replica's loop.</summary>
+/// <summary>Runs the application's code for one replica, outside that replica's event loop.</summary>
 internal interface IServiceThread
 {
     /// <inheritdoc cref="IReplicaScheduler.IsDebugged"/>

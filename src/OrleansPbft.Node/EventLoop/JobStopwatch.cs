@@ -3,12 +3,12 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Measures each request of a <see cref="ServiceJob"/>, and says when its turn is over. Any thread may call
+/// Measures each request of a <see cref="ServiceJob"/>, and reports when its time slice ends. Any thread may call
 /// <see cref="Stop"/>.
 /// </summary>
 /// <param name="pauses">
-/// For how long in all the garbage collector has stopped the process. A pause makes no call long, because it hits any
-/// call, and another at each replica.
+/// The total duration of the garbage collector's pauses. Pauses are not charged to calls, because a pause hits an
+/// arbitrary call, and a different call at each replica.
 /// </param>
 internal sealed class JobStopwatch(TimeProvider time, bool isRead, Func<TimeSpan>? pauses = null) : ICallMonitor
 {

@@ -258,7 +258,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
     /// <summary>Charges for reads of grains, or notes the times of a trial.</summary>
     /// <remarks>
     /// A trial is charged only when its requests are executed. Otherwise a faulty primary could get a correct client
-    /// throttled at all replicas, by having the same request tried again and again.
+    /// throttled at all replicas, by having the same request run in repeated trials.
     /// </remarks>
     private void Collect(EndedServiceJob ended)
     {
@@ -330,7 +330,7 @@ internal sealed class LoopScheduler(LoopContext context, Inbox inbox, TimeShares
 
     /// <summary>Returns a request's part of the time in which its batch has waited for other replicas or for the disk.</summary>
     /// <remarks>
-    /// That part is at most the request's own time. So it covers slower replicas, and those that try a draft after the
+    /// That part is at most the request's own time. So it covers slower replicas, and those that run a draft after the
     /// others, but neither a slow network nor a faulty primary can make a cheap request costly.
     /// </remarks>
     private TimeSpan TakeFromRound(TimeSpan execution)

@@ -64,7 +64,7 @@ internal sealed class ReplicaLoop
         context.Journal.OnStateSaved = saved => Post(Input.StateSaved(saved));
     }
 
-    /// <summary>How long to wait before a full disk is tried again.</summary>
+    /// <summary>How long to wait before a full disk is retried.</summary>
     public static TimeSpan RetryFullDiskAfter { get; } = TimeSpan.FromSeconds(1);
 
     public LeaderSupervisor Leader { get; }

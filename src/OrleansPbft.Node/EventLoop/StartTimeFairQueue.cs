@@ -7,8 +7,8 @@ namespace OrleansPbft.Node;
 /// An organisation's queue is a flow of the root queue. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// Messages wait in several places, so this class holds only the tags, and says which flows those places must skip. A
-/// message's cost is known only afterwards. Each rule beyond the textbook has its measured gain in ADR 0081.
+/// Messages wait in several queues, so this class holds only the tags, and decides which flows those queues must skip.
+/// A message's cost is known only afterwards. ADR 0081 lists the measured gain of each additional rule.
 /// </remarks>
 internal sealed class StartTimeFairQueue : Flow
 {

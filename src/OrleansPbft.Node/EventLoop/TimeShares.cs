@@ -19,7 +19,7 @@ internal enum AccountKind
     Client,
 }
 
-/// <summary>Who is charged for a piece of work.</summary>
+/// <summary>The peer or client that is charged for a piece of work.</summary>
 internal readonly record struct Account(AccountKind Kind, ReplicaId Peer = default, ClientId Client = default)
 {
     public static Account Of(ClientId client) => new(AccountKind.Client, Client: client);

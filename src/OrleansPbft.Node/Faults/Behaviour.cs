@@ -30,7 +30,7 @@ internal abstract class Behaviour(BehaviourContext context)
 
     protected BehaviourContext Context { get; } = context;
 
-    /// <summary>Makes the behaviour for a fault.</summary>
+    /// <summary>Creates the behaviour for a fault.</summary>
     public static Behaviour Of(Fault fault, BehaviourContext context) =>
         fault.Mode switch
         {
@@ -133,13 +133,13 @@ internal abstract class Behaviour(BehaviourContext context)
         ICollection<PeerEnvelope> envelopes
     ) => Post(to, envelope, envelopes);
 
-    /// <summary>What a client gets instead of a reply; null for nothing.</summary>
+    /// <summary>What a client receives instead of a reply; null for nothing.</summary>
     protected virtual Reply? Distort(Reply reply) => reply;
 
-    /// <summary>What a client gets instead of a reply to a read; null for nothing.</summary>
+    /// <summary>What a client receives instead of a reply to a read; null for nothing.</summary>
     protected virtual ReadReply? Distort(ReadReply reply) => reply;
 
-    /// <summary>Adds envelopes that clients get in addition to the replies that were just sent.</summary>
+    /// <summary>Adds envelopes that clients receive in addition to the replies that were just sent.</summary>
     protected virtual void AddReplies(ReadOnlySpan<Reply> sent, ICollection<ClientEnvelope> envelopes) { }
 
     /// <summary>

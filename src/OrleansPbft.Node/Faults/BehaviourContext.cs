@@ -1,6 +1,6 @@
 namespace OrleansPbft.Node;
 
-/// <summary>What a faulty replica knows about itself.</summary>
+/// <summary>The identity and settings of a replica with an injected fault.</summary>
 /// <param name="Random">
 /// The source of the fault's random choices. The same seed and the same messages give the same behaviour.
 /// </param>

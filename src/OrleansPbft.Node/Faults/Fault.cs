@@ -4,8 +4,8 @@ using System.Globalization;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// What a replica should do wrong: a mode, and its argument if it needs one. Written as <c>lie</c>, <c>drop:0.3</c> or
-/// <c>censor:&lt;client&gt;</c>.
+/// A fault to inject into a replica: a mode, and its argument if it needs one. Written as <c>lie</c>, <c>drop:0.3</c>
+/// or <c>censor:&lt;client&gt;</c>.
 /// </summary>
 internal sealed record Fault
 {
@@ -39,17 +39,17 @@ internal sealed record Fault
     /// </summary>
     public double Rate { get; private init; }
 
-    /// <summary>Makes a fault whose mode needs no argument.</summary>
+    /// <summary>Creates a fault whose mode needs no argument.</summary>
     /// <exception cref="ArgumentException">The mode needs a client or a rate, or is not valid.</exception>
     public static Fault Of(FaultMode mode) =>
         mode is > FaultMode.None and <= FaultMode.Crash and not (FaultMode.Censor or FaultMode.Drop)
             ? new(mode)
             : throw new ArgumentException($"{mode} is not a mode without an argument.", nameof(mode));
 
-    /// <summary>Makes a fault that drops one client's requests.</summary>
+    /// <summary>Creates a fault that drops one client's requests.</summary>
     public static Fault Censor(ClientId client) => new(FaultMode.Censor) { Client = client };
 
-    /// <summary>Makes a fault that loses a share of what the replica sends.</summary>
+    /// <summary>Creates a fault that loses a share of what the replica sends.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The rate is not from 0 to 1.</exception>
     public static Fault Drop(double rate) =>
         rate is >= 0 and <= 1

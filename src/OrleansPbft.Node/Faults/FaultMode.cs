@@ -5,7 +5,7 @@ namespace OrleansPbft.Node;
 /// outgoing messages are changed.
 /// </summary>
 /// <remarks>
-/// No mode changes what a replica sends to itself: a primary gets its own PRE-PREPAREs unchanged and at once.
+/// No mode changes what a replica sends to itself: a primary receives its own PRE-PREPAREs unchanged and at once.
 /// </remarks>
 internal enum FaultMode : byte
 {

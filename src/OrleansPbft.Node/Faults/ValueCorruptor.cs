@@ -5,7 +5,7 @@ namespace OrleansPbft.Node;
 /// <summary>Falsifies values deterministically, so that Byzantine replicas can agree with each other.</summary>
 internal static class ValueCorruptor
 {
-    /// <summary>Makes a digest that differs from <paramref name="truth"/>.</summary>
+    /// <summary>Creates a digest that differs from <paramref name="truth"/>.</summary>
     /// <param name="variant">Selects the false digest. Each number from 0 to 127 gives a different digest.</param>
     public static Digest Of(Digest truth, int variant = 0)
     {
@@ -16,7 +16,7 @@ internal static class ValueCorruptor
         return new(bytes);
     }
 
-    /// <summary>Makes an endorsement of the same draft and state, with another outcome for every request.</summary>
+    /// <summary>Creates an endorsement of the same draft and state, with another outcome for every request.</summary>
     /// <param name="variant">Selects the false outcomes, from 0 to 127.</param>
     public static Endorsement Of(Endorsement truth, int variant = 0) =>
         new(
@@ -27,7 +27,7 @@ internal static class ValueCorruptor
             truth.Sender
         );
 
-    /// <summary>Makes results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
+    /// <summary>Creates results that differ from <paramref name="truth"/>. Often they can still be decoded.</summary>
     /// <param name="variant">Selects the false results. Each number from 0 to 254 gives different results.</param>
     public static byte[] Of(ReadOnlyMemory<byte> truth, int variant = 0)
     {
@@ -38,7 +38,7 @@ internal static class ValueCorruptor
         return bytes;
     }
 
-    /// <summary>Makes a reply to a read with other results.</summary>
+    /// <summary>Creates a reply to a read with other results.</summary>
     public static ReadReply With(this ReadReply reply, ReadOnlyMemory<byte> results) =>
         new(
             reply.View,
@@ -51,11 +51,11 @@ internal static class ValueCorruptor
             reply.Sender
         );
 
-    /// <summary>Makes a reply to a read that claims other sequence numbers.</summary>
+    /// <summary>Creates a reply to a read that claims other sequence numbers.</summary>
     public static ReadReply At(this ReadReply reply, SequenceNumber executed, SequenceNumber prepared) =>
         new(reply.View, reply.Client, reply.Number, executed, prepared, reply.Status, reply.Results, reply.Sender);
 
-    /// <summary>Makes a reply with other results.</summary>
+    /// <summary>Creates a reply with other results.</summary>
     public static Reply With(this Reply reply, ReadOnlyMemory<byte> results) =>
         new(reply.View, reply.Request, reply.Sequence, reply.Status, results, reply.Sender)
         {

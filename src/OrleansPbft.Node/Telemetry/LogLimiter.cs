@@ -25,6 +25,6 @@ internal sealed class LogLimiter(long ticksPerSecond)
         return isAdmitted;
     }
 
-    /// <summary>Returns how many entries were left out, and begins to count anew.</summary>
+    /// <summary>Returns how many entries were left out, and resets the count.</summary>
     public long TakeSuppressed() => Interlocked.Exchange(ref _suppressed, 0);
 }

@@ -7,7 +7,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// The recent history of this process's replicas: message sequence diagrams, events, and rates. The protocol does not
+/// The recent activity of this process's replicas: message sequence diagrams, events, and rates. The protocol does not
 /// depend on it.
 /// </summary>
 /// <remarks>Thread-safe, and bounded in size.</remarks>
@@ -35,8 +35,8 @@ internal sealed class ProtocolHistory
     private readonly AnswerComparison _answers = new();
     private readonly ReplicaEvents[] _differences; // by replica, also those of other processes
 
-    /// <summary>Allocates everything that the history will need.</summary>
-    /// <param name="isKept">Whether to keep a history. Spans and metrics work either way.</param>
+    /// <summary>Allocates everything that the recorder will need.</summary>
+    /// <param name="isKept">Whether to record activity. Spans and metrics work either way.</param>
     internal ProtocolHistory(
         ProtocolOptions options,
         ImmutableArray<ReplicaId> hosted,
@@ -64,7 +64,7 @@ internal sealed class ProtocolHistory
         _rates = new([.. _timelines.Select(static timelines => timelines?.Rates).OfType<ReplicaRates>()]);
     }
 
-    /// <summary>Whether a history is kept, as <c>Pbft:Telemetry:Recorder</c> says.</summary>
+    /// <summary>Whether activity is recorded, as set by <c>Pbft:Telemetry:Recorder</c>.</summary>
     public bool IsKept { get; }
 
     /// <summary>The number of the newest event; 0 if there is none.</summary>
@@ -168,7 +168,7 @@ internal sealed class ProtocolHistory
     /// <summary>The recorded message and phase times of a replica of this process.</summary>
     internal ReplicaTimelines TimelinesOf(ReplicaId replica) => _timelines[replica.Index]!;
 
-    /// <summary>Records the events of a replica of this process; null if no history is kept.</summary>
+    /// <summary>Records the events of a replica of this process; null if the recorder is off.</summary>
     internal ReplicaEvents? EventsOf(ReplicaId replica) => IsKept ? new(replica, _events) : null;
 
     private static EventDocument[] Describe(RecordedEvent[] events) =>

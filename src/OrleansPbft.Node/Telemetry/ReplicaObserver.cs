@@ -10,7 +10,7 @@ namespace OrleansPbft.Node;
 /// Observes everything that one replica receives, does and sends. The observer records the times in a timeline for each
 /// slot, view change and checkpoint, and derives spans, metrics, events and log lines from them.
 /// </summary>
-/// <remarks>If no history is kept and nobody listens, it costs only a few comparisons.</remarks>
+/// <remarks>If nothing is recorded and no listener is attached, it costs only a few comparisons.</remarks>
 internal sealed class ReplicaObserver : ILoopObserver
 {
     // The span of a view change or state transfer links to at most this many requests that it has delayed.
@@ -65,7 +65,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         _callProblems = new(id, metrics, _events, log);
     }
 
-    // True if a history, a metric or a span needs the durations of phases.
+    // True if the recorder, a metric or a span needs the durations of phases.
     private bool TimesSlots => _events is not null || _metrics.TimesPhases || _source.HasListeners();
 
     /// <summary>

@@ -2,17 +2,17 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The half of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
+/// <summary>The part of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
 /// <remarks>
-/// Nobody endorses its writes. So they must follow from the state and the agreed outcomes alone, never from a grain class,
-/// and may change only with a new <see cref="ProtocolOptions.FormatVersion"/>. An instance serves one table.
+/// Its writes are not endorsed, so they must follow from the state and the agreed outcomes alone, never from a grain
+/// class, and may change only with a new <see cref="ProtocolOptions.FormatVersion"/>. An instance serves one table.
 /// </remarks>
 internal abstract class BatchFeature
 {
     /// <summary>What one feature may visit after a batch with a poll: about 400 small rows.</summary>
     protected const int SweepBytes = 512 << 10;
 
-    /// <summary>Takes what the feature writes and deletes for a member. What expires is credited to whoever has paid for it.</summary>
+    /// <summary>Counts the feature's state growth per member. Expired rows are credited to their payer.</summary>
     public GrowthCounters Growth { get; } = new();
 
     /// <summary>The table was replaced.</summary>

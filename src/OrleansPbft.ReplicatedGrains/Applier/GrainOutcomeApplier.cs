@@ -5,10 +5,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Keeps a replica's table of the grains, and tells the silo what the agreed outcomes mean for subscribers and polls.
-/// It knows no grain class, so a replay needs no code of the application.
+/// Maintains a replica's table of grains, and notifies the silo when agreed outcomes affect subscribers or scheduler
+/// polls. This class uses no grain class, so a replay needs no application code.
 /// </summary>
-/// <param name="clock">Is told when scheduled work is due; null if nobody polls.</param>
+/// <param name="clock">Notified when scheduled work is due; null if no scheduler polls are sent.</param>
 internal sealed class GrainOutcomeApplier(
     OrderedStore store,
     ReminderClock? clock,
@@ -171,7 +171,7 @@ internal sealed class GrainOutcomeApplier(
     public IEnumerable<GrainCallTrace> CallsIn(long sequence) =>
         _recorded.Where(recorded => recorded.Sequence == sequence).SelectMany(static recorded => recorded.Calls);
 
-    /// <summary>True for a row of a kind that counts for no member, and for the marker that hides such rows.</summary>
+    /// <summary>True for a row that is charged to no member, and for the marker that hides such rows.</summary>
     private bool IsCommon(Row row)
     {
         foreach (var prefix in _commonRows)

@@ -2,8 +2,8 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Asks for polls until <see cref="CallFeature.Reconcile"/> has fitted the state to new classes, because nobody may call.</summary>
-/// <remarks>It writes nothing, so it may compare the state with the classes.</remarks>
+/// <summary>Requests polls until <see cref="CallFeature.Reconcile"/> has adapted the state to new classes.</summary>
+/// <remarks>No call might trigger that. This feature writes nothing, so it may inspect the classes.</remarks>
 /// <param name="isOutdated">Tells whether the state needs such a poll, given the approved removals.</param>
 internal sealed class UpgradePoll(Func<RemovalConsent, bool> isOutdated) : BatchFeature
 {

@@ -6,7 +6,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes the tokens of <see cref="SignedCall"/>s, with a key that need not be exportable. Thread-safe.</summary>
+/// <summary>Creates <see cref="SignedCall"/> tokens, with a key that need not be exportable. Thread-safe.</summary>
 internal sealed class CallSigner
 {
     private static readonly JsonWebTokenHandler Handler = new() { SetDefaultTimesOnTokenCreation = false };
@@ -29,7 +29,7 @@ internal sealed class CallSigner
         _publicKey = coordinates.Length == PublicKey.Bytes ? new(coordinates) : default;
         if (!_publicKey.IsValid())
             throw new ArgumentException(
-                "The key is not on the curve P-256. Make one with ECDsa.Create(ECCurve.NamedCurves.nistP256).",
+                "The key is not on the curve P-256. Create a key with ECDsa.Create(ECCurve.NamedCurves.nistP256).",
                 nameof(key)
             );
         _key = key;

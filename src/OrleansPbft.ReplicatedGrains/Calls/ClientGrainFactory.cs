@@ -4,7 +4,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes references whose calls a client signs and sends to the replicas.</summary>
+/// <summary>Creates grain references whose calls a client signs and sends to the replicas.</summary>
 internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactory
 {
     private static readonly ConditionalWeakTable<IPbftClient, ObserverDispatcher> Hosts = [];
@@ -18,7 +18,7 @@ internal sealed class ClientGrainFactory(IPbftClient client) : RemoteGrainFactor
 
     public override ValueReader Reader => field ??= CreateReader(this, client.Signer.Skipped);
 
-    protected override string? GrainStackTrace => (client as IFailureSource)?.LastFailure?.StackTrace;
+    protected override string? GrainStackTrace => (client.Signer as IFailureSource)?.LastFailure?.StackTrace;
 
     protected override TimeProvider Time => client.Signer.Time;
 

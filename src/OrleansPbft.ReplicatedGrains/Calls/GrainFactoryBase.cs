@@ -1,6 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Orleans' <see cref="IGrainFactory"/> for replicated grains. A derived class makes the calls.</summary>
+/// <summary>Orleans' <see cref="IGrainFactory"/> for replicated grains. A subclass sends the calls.</summary>
 internal abstract class GrainFactoryBase : IGrainFactory, IGrainReferenceFactory
 {
     /// <summary>Deserializes values, and creates the grain references in them with this factory.</summary>

@@ -4,7 +4,7 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A reference to a replicated grain. It hands each call of the interface to the factory that made it. It is an
+/// A reference to a replicated grain. It passes each interface call to the factory that created it. It is an
 /// <see cref="IGrainBase"/> because that is how Orleans' <c>GetPrimaryKey</c> and <c>AsReference</c> find its id.
 /// </summary>
 internal class GrainProxy : DispatchProxy, IGrainBase

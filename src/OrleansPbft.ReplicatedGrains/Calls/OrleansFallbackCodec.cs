@@ -14,7 +14,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Lets ordinary grains pass on the arguments and results of replicated grains, if Orleans has no serializer for their
-/// types. Calls of replicated grains do not use this codec, but Orleans' check of all interfaces at a start needs it.
+/// types. Calls of replicated grains do not use this codec, but Orleans' startup check of all interfaces needs it.
 /// </summary>
 [Alias("OrleansPbft.Value")]
 internal sealed class OrleansFallbackCodec(IServiceProvider services)

@@ -4,8 +4,8 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// The reference that Orleans' <see cref="IGrainFactory"/> gives for a replicated grain. It replaces the generated proxy,
-/// which would pass the arguments through Orleans' copier and serializer. It has no state but the grain's id, so
+/// The reference that Orleans' <see cref="IGrainFactory"/> returns for a replicated grain. It replaces the generated
+/// proxy, which would pass the arguments through Orleans' copier and serializer. It has no state but the grain's id, so
 /// Orleans can send and store it like any reference.
 /// </summary>
 internal abstract class OrleansReference(

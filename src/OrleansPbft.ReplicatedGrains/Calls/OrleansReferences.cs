@@ -14,7 +14,7 @@ using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Makes each <see cref="OrleansReference"/> of a silo or an Orleans client. Thread-safe.</summary>
+/// <summary>Creates each <see cref="OrleansReference"/> of a silo or an Orleans client. Thread-safe.</summary>
 /// <param name="services">Orleans' services are resolved late, because they depend on this provider.</param>
 internal sealed class OrleansReferences(IServiceProvider services)
     : IGrainReferenceActivatorProvider,

@@ -10,8 +10,8 @@ using Orleans.Serialization.WireProtocol;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Keeps Orleans from sending or storing a <see cref="GrainProxy"/>. Orleans writes only the grain's id, so the copy
-/// would call with the silo's rights, and without the call id. An <see cref="OrleansReference"/> passes.
+/// Prevents Orleans from sending or storing a <see cref="GrainProxy"/>. Orleans writes only the grain's id, so the copy
+/// would call with the silo's rights, and without the call id. An <see cref="OrleansReference"/> is allowed.
 /// </summary>
 internal sealed class ProxyGuard(IServiceProvider services) : ISpecializableCodec
 {

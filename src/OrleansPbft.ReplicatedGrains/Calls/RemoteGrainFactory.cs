@@ -4,8 +4,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Makes references for code outside of the replicas. Each of their calls is encoded here, and its answer is decoded
-/// here. A derived class only carries the bytes, so a value has the same fate on every route (ADR 0075).
+/// Creates references for code outside of the replicas. Each of their calls is encoded here, and its answer is decoded
+/// here. A derived class only carries the bytes, so every route treats a value the same way (ADR 0075).
 /// </summary>
 internal abstract class RemoteGrainFactory : GrainFactoryBase
 {

@@ -3,9 +3,7 @@ using Microsoft.AspNetCore.Authorization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// Decides who may call one grain method, from the attributes on the method, its interfaces and its class.
-/// </summary>
+/// <summary>Decides who may call a grain method, from the attributes on it, its interfaces and its class.</summary>
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;

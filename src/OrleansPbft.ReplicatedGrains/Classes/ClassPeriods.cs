@@ -4,15 +4,15 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>What <see cref="ClassPeriods"/> stores for one class.</summary>
 /// <param name="Days">
-/// After how many days the feature's rows expire, or 0 for never. It stays while the feature is off. Null for a feature
+/// After how many days the feature's rows expire, or 0 for never. Retained while the feature is off. Null for a feature
 /// without a retention, and in an export of rc.3.
 /// </param>
 internal readonly record struct ClassPeriod(string Grain, int Period, int? Days = null);
 
 /// <summary>Counts for each class how often an upgrade has turned a feature on or off. That count is the class's <i>period</i>.</summary>
 /// <remarks>
-/// The feature is on in odd periods. Rows of an earlier period may have missed changes. So the feature can tell that,
-/// although a class without the feature writes nothing for it. An instance serves one snapshot of the state.
+/// The feature is on in odd periods. Rows of an earlier period may have missed changes. The period identifies such
+/// stale rows, although nothing is written while the feature is off. An instance serves one snapshot of the state.
 /// </remarks>
 internal sealed class ClassPeriods
 {

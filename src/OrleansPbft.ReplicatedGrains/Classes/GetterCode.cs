@@ -9,7 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Describes the code that a getter or a migration can run, so that an upgrade can tell whether it has changed.</summary>
 /// <remarks>
 /// The text has no metadata tokens, because those change with unrelated code. It has none of the application's names
-/// either, so a rename changes nothing: what is stored goes by its stored key, and the rest by its structure. Only
+/// either, so a rename changes nothing: stored members are identified by stored key, and the rest by structure. Only
 /// woven assemblies are read. For all other code, <see cref="IndexFeature.FindMismatch"/> compares the values.
 /// </remarks>
 internal sealed class GetterCode

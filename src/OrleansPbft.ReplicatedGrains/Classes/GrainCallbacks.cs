@@ -57,7 +57,7 @@ internal sealed class GrainCallbacks(Type grain)
                 .OrderBy(static contract => $"{contract}", StringComparer.Ordinal),
         ];
 
-    /// <summary>Finds the one of the <see cref="Observers"/> that gets an item; null if there is none.</summary>
+    /// <summary>Finds which of the <see cref="Observers"/> receives an item; null if there is none.</summary>
     /// <inheritdoc cref="GrainClass.FindRetiredEvent" path="/param"/>
     public Type? ObserverFor(string name, string fullName = "") =>
         Observers is [var only]

@@ -86,7 +86,7 @@ internal static class GrainClassCheck
                 && contract.GetMethods(TypeMember.AnyInstance).Length > 0
             )
             .Select(plain =>
-                $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Let {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
+                $"{type.Name} implements {plain.Name}, whose methods the replicas would not execute. Make {plain.Name} extend {nameof(IReplicatedGrain)}, or remove it."
             );
 
     /// <summary>Finds hooks that Orleans would call, but that replicas never call.</summary>

@@ -11,7 +11,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <see cref="GrainRecord"/>.
 /// </summary>
 /// <param name="Codec">The codec of the state, or of one entry of the collection.</param>
-/// <param name="Create">Makes the object that a grain uses for one call.</param>
+/// <param name="Create">Creates the object that a grain uses for one call.</param>
 internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation, GrainFacet, IGrainStorage> Create)
 {
     /// <summary>The name of the state of a <see cref="ReplicatedGrain{TState}"/>, as in Orleans.</summary>
@@ -51,7 +51,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     public CollectionContract Contract =>
         new(
             Name,
-            IsDictionary: Parameter?.ParameterType.GetGenericTypeDefinition() == typeof(IDurableDictionary<,>),
+            IsDictionary: Parameter?.ParameterType.GetGenericTypeDefinition() == typeof(IReplicatedDictionary<,>),
             Array.ConvertAll(Keys?.Parts ?? [], static part => new PartContract(
                 part.Name,
                 TypeNames.Describe(part.Codec.Type)
@@ -98,13 +98,13 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
             return Describe(typeof(PersistentState<>), arguments[0], "PersistentState");
         if (kind == typeof(ITransactionalState<>))
             return Describe(typeof(TransactionalState<>), arguments[0], "TransactionalState");
-        if (kind == typeof(IDurableList<>))
+        if (kind == typeof(IReplicatedList<>))
             return Collection(typeof(DurableList<>), arguments[0]);
-        if (kind == typeof(IDurableQueue<>))
+        if (kind == typeof(IReplicatedQueue<>))
             return Collection(typeof(DurableQueue<>), arguments[0]) with { IsQueue = true };
-        if (kind == typeof(IDurableSet<>))
+        if (kind == typeof(IReplicatedSet<>))
             return Keyed(Collection(typeof(DurableSet<>), arguments[0]), static element => element);
-        if (kind != typeof(IDurableDictionary<,>))
+        if (kind != typeof(IReplicatedDictionary<,>))
             return null;
         var entry = typeof(KeyValuePair<,>).MakeGenericType(arguments);
         return Keyed(
@@ -137,7 +137,7 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
                 Parameter = parameter,
                 Problem =
                     declared is null || declared.Contains('/', StringComparison.Ordinal) || declared.StartsWith('$')
-                        ? $"needs a name under which it is stored, without / and $. Give it [{attribute}(\"{parameter.Name}\")]."
+                        ? $"needs a storage name that contains neither / nor $. Give it [{attribute}(\"{parameter.Name}\")]."
                         : null,
             };
     }

@@ -136,7 +136,7 @@ internal sealed class GrainInterface
     {
         if (key.Length > MaxKeyChars)
             throw new OperationRejectedException(
-                $"The key of a grain has at most {MaxKeyChars} characters, not {key.Length}."
+                $"A grain key must be at most {MaxKeyChars} characters long, not {key.Length}."
             );
         ServiceState.RequireUnicode(key, "The key of a grain");
         if (KeyType == nameof(String) || (IsInteger && IsPlainNumber(key)))

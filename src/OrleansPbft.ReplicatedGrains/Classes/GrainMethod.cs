@@ -121,7 +121,7 @@ internal sealed class GrainMethod
             FindProblem(method) is { } problem ? throw new NotSupportedException(problem) : new(method)
         );
 
-    /// <summary>Says why a replicated grain cannot have such a method; null if it can.</summary>
+    /// <summary>Returns why a replicated grain cannot declare such a method; null if it can.</summary>
     public static string? FindProblem(MethodInfo method)
     {
         var name = $"{method.DeclaringType!.Name}.{method.Name}";
@@ -372,7 +372,7 @@ internal sealed class GrainMethod
         {
             var count = names.AsSpan().Count(parameter.Name!);
             if (count > 1 || (count == 0 && !parameter.HasDefaultValue))
-                throw Refuse(parameter.Position, new(count == 0 ? "is missing." : "is there twice."));
+                throw Refuse(parameter.Position, new(count == 0 ? "is missing." : "is specified twice."));
         }
     }
 

@@ -45,7 +45,7 @@ internal sealed class GrainMigration
     {
         var problem =
             Number < 1 || _grain.Migrations.Count(other => other.Number == Number) > 1
-                ? "needs a number of its own, from 1 on."
+                ? "needs a unique number of at least 1."
             : Method.IsStatic
             || Method.IsGenericMethod
             || (Method.ReturnType != typeof(void) && Method.ReturnType != typeof(Task))

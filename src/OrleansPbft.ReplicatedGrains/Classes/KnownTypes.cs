@@ -34,7 +34,7 @@ internal sealed class KnownTypes(GrainClass grain)
     public static string? NameIfGeneric(Type type) =>
         type.IsGenericType && NameOf(type) is var name && !name.Contains('<') ? name : null;
 
-    /// <summary>Finds the class of an event by the names that its subscribers get; null if there is none.</summary>
+    /// <summary>Finds the class of an event by the names that its subscribers see; null if there is none.</summary>
     public Type? Find(string name, string? @namespace) =>
         _events.GetOrAdd((name, @namespace), _ =>
             OfApplication.FirstOrDefault(type => GrainEvent.IsOf(type, name, @namespace))

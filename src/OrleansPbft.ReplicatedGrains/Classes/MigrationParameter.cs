@@ -6,7 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Finds the retired value that a parameter of a <see cref="GrainMigration"/> gets.</summary>
+/// <summary>Finds the retired value that a parameter of a <see cref="GrainMigration"/> receives.</summary>
 /// <remarks>No call changes a retired value. So all migrations of a grain read it as the earlier version has left it.</remarks>
 internal sealed class MigrationParameter
 {

@@ -1,6 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A call has loaded data of a grain class, or has stored a message for it.</summary>
+/// <summary>Records that a call has loaded data of a grain class, or has stored a message for it.</summary>
 internal readonly record struct SchemaUse(GrainClass Grain, MessageSlot? Slot = null);
 
 /// <summary>

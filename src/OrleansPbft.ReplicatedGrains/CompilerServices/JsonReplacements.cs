@@ -118,7 +118,7 @@ public static class JsonReplacements
             ).Any(type.Name.Contains)
         )
             throw new OperationRejectedException(
-                $"As JSON, a {TypeNames.Describe(type)} would have another order on other machines. Use a Dictionary or a List."
+                $"As JSON, a {TypeNames.Describe(type)} would be ordered differently on other machines. Use a Dictionary or a List."
             );
         if (
             !type.IsAssignableTo(typeof(ITuple))
@@ -126,7 +126,7 @@ public static class JsonReplacements
             && contract.Properties.Any(static property => TypeNames.IsOfPlatform(property.DeclaringType))
         )
             throw new OperationRejectedException(
-                $"A {TypeNames.Describe(type)} cannot be JSON here, because its properties may differ between replicas. Is an await missing?"
+                $"A {TypeNames.Describe(type)} cannot be used with JSON here, because its properties may differ between replicas. Is an await missing?"
             );
         var converters = contract
             .Properties.Select(static property => property.CustomConverter)

@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains.CompilerServices;
 
 /// <summary>
 /// Replaces the LINQ methods that need the end of a sequence, so that they read a durable collection, such as an
-/// <see cref="IDurableList{T}"/>, backwards and do not load all of it from storage.
+/// <see cref="IReplicatedList{T}"/>, backwards and do not load all of it from storage.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 [Experimental("PBFT903")]

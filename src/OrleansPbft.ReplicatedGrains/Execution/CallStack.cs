@@ -46,7 +46,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     public void Run(Invocation call)
     {
         if (_running.Count == GrainPrices.MaxGrainDepth)
-            throw budget.Abort($"Grains called each other {GrainPrices.MaxGrainDepth} times deep.");
+            throw budget.Abort($"Grains called each other {GrainPrices.MaxGrainDepth} levels deep.");
         var trace = operation?.Trace(call.Path, call.Name, _running.Count);
         var savepoint = transaction.State.Save();
         var (reentries, outerReadOnly) = (_reentered.Count, ReadOnlyMethod);
@@ -68,7 +68,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
                 return; // the outer call of the same grain saves the grain
             if (grain.IsDoomed)
                 throw new OperationRejectedException(
-                    $"{call} cannot go on after the failure of a call that had entered {call.Path} again. Let the exception pass."
+                    $"{call} cannot continue after the failure of a call that re-entered {call.Path}. Let the exception propagate."
                 );
             if (call.IsReadOnly && transaction.EnvironmentDefaults == defaults)
             {
@@ -138,8 +138,8 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
     }
 
     /// <summary>
-    /// Measures a call that has left the stack. The trace gets the whole cost. The profiler gets the cost without the
-    /// nested calls, so that a slow method does not make its callers look slow.
+    /// Measures a call that has left the stack. The trace records the whole cost. The profiler records the cost without
+    /// the nested calls, so that a slow method does not make its callers look slow.
     /// </summary>
     private void Record(Invocation call, GrainCallTrace? trace, CallCost began, CallCost nested)
     {
@@ -203,7 +203,7 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             var step = new MigrationInvocation(call.Class, call.Path, next) { MustFinish = true };
             try
             {
-                // The caller would pay for the growth. The scan needs no room.
+                // The caller would pay for the growth. The scan is exempt from the quota.
                 if (transaction.IsStateFull)
                     throw transaction.StateIsFull();
                 transaction.RunWithoutCaller(step);

@@ -5,9 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// The context of one ordered call with its nested calls, or of one item of scheduled work.
-/// </summary>
+/// <summary>The context of one ordered call with its nested calls, or of one item of scheduled work.</summary>
 internal sealed class GrainOperation(OperationContext context)
 {
     public const int MaxTracedErrorChars = 500;
@@ -61,7 +59,7 @@ internal sealed class GrainOperation(OperationContext context)
     /// sequence numbers of a TCP connection. Different histories then have different positions.
     /// </remarks>
     public EventPosition NextPosition() =>
-        new(Context.Sequence.Value, Context.Position, (_firstIndex ??= FirstIndexOf(Context.Seed)) + _positions++);
+        new(Context.Sequence, Context.Position, (_firstIndex ??= FirstIndexOf(Context.Seed)) + _positions++);
 
     /// <summary>Derives the first <see cref="EventPosition.Index"/> of an operation.</summary>
     /// <remarks>The seed is hashed, so that subscribers cannot compute the grains' random numbers.</remarks>

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// Runs grain calls. Each call from outside, and each item of scheduled work, is one <see cref="GrainTransaction"/> with
 /// one outcome. Between two calls the runner keeps only the snapshot's writes, and caches that change no result.
 /// </summary>
-/// <param name="getSettings">Is asked once for each snapshot.</param>
+/// <param name="getSettings">Called once for each snapshot.</param>
 internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options, Func<GrainSettings> getSettings)
     : ICallRunner
 {
@@ -281,7 +281,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 new HeldWork(State).Hold(call, due, work, cause);
             else
                 scheduler.Fail(work, error);
-            // An index or a migration that is under way is no fault, and one that has failed is reported itself.
+            // An index or a migration that is under way is not a fault, and a failed one is reported separately.
             if (ordered.WaitsFor is null)
                 Observer?.OnFailed(
                     $"The {work.Describe()} {work.Path}.{work.Name}{(isGivenUp ? ", which is given up," : "")}",
@@ -365,7 +365,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         var upgrade = call.Migration ?? (call.HasReconciled ? "the record of an upgrade" : null);
         call.Ordered!.WaitsFor ??= upgrade;
         throw new OperationRejectedException(
-            $"{name.Grain}.{name.Method} writes too much. Its changes take {tried.Outcome.Length} bytes, and may take {options.MaxOutcomeBytes}. "
+            $"{name.Grain}.{name.Method} writes too much. Its changes total {tried.Outcome.Length} bytes, and the limit is {options.MaxOutcomeBytes}. "
                 + "Nothing changed. Spread the work over several calls, or have MaxBatchBytes raised."
                 + (upgrade is null ? "" : " But first try again, because this call also had to record an upgrade.")
         );
@@ -413,7 +413,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         result.Length <= options.MaxResultDataBytes - reservedBytes
             ? new(ExecutionStatus.Done, result)
             : throw new ResultTooLargeException(
-                $"The result has {result.Length} bytes, and may have {options.MaxResultDataBytes - reservedBytes}."
+                $"The result is {result.Length} bytes; the limit is {options.MaxResultDataBytes - reservedBytes}."
             );
 
     private OperationResult ResultOf(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)

@@ -74,8 +74,8 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     /// <summary>
     /// The client and the user that have caused the work, directly or through other scheduled work, as a
-    /// <see cref="WorkOrigin"/>; null if an import names none. The client counts for taking turns, and both count for
-    /// the quarantine. The origin gives no rights.
+    /// <see cref="WorkOrigin"/>; null if an import names none. Fair queuing uses the client, and the quarantine uses
+    /// both. The origin grants no rights.
     /// </summary>
     public string? Origin =>
         IsMigrating ? null
@@ -104,9 +104,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// their rights can be checked later; null if there is no caller.
     /// </summary>
     public StoredCaller? StoredCaller =>
-        Caller is { } client
-            ? new($"{client}", User is { } user ? new(user.Name, [.. user.Roles]) : null, Relay?.ToString())
-            : null;
+        Caller is { } client ? new(client, User is { } user ? new(user.Name, [.. user.Roles]) : null, Relay) : null;
 
     public RoleAuthorityList RoleAuthority => Call?.Runner.Settings.RoleAuthority ?? [];
 
@@ -207,7 +205,10 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     private WorkOrigin OwnOrigin =>
         Relay is { } relay ? new(relay, ClientInfo?.Name, Member) : new(Caller ?? default, User?.Name, Member);
 
-    /// <summary>Refuses a call before it begins. If its growth decided, one result could count and another not.</summary>
+    /// <summary>
+    /// Refuses a call before it begins, because the state is full. Rolling back only the calls that enlarge the state
+    /// would keep or undo a call depending on its result.
+    /// </summary>
     public OperationRejectedException StateIsFull() =>
         new(
             StateQuota.Describe(
@@ -217,7 +218,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         );
 
     public static OperationRejectedException CallEnded() =>
-        new("The call is over. A replicated grain must not go on in the background.");
+        new("The call is over. A replicated grain must not keep running in the background.");
 
     /// <summary>
     /// Makes the transaction run on behalf of a user of the calling client. Null means the client itself.
@@ -273,13 +274,13 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         // as a transfer that has debited one account but not credited the other.
         if (Readmit(call.Caller) is { } caller)
             (Caller, User) = caller;
-        Relay = ClientId.TryParse(call.Caller?.Relay, out var relay) ? relay : null;
+        Relay = call.Caller?.Relay;
         var invocation = new OneWayInvocation(grain, path, call, GrainPath.Parse(call.Sender!));
         Announce(path, invocation.Name);
         _calls.Run(invocation);
     }
 
-    /// <summary>Runs the <see cref="Work"/>, if its method is in no grain interface.</summary>
+    /// <summary>Runs scheduled work that calls no grain interface: a reminder, a stream item or a callback.</summary>
     public void RunCallback(GrainPath? sender, Func<ReplicatedGrain, Task> invoke)
     {
         var (grain, path) = Classes.Resolve(Work!.Path);

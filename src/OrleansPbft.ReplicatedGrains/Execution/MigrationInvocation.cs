@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// the purge of its retired values.
 /// </summary>
 /// <param name="migration">Null for the purge.</param>
-/// <param name="entry">For the purge, where it goes on; null for its beginning. See <see cref="NextEntry"/>.</param>
+/// <param name="entry">For the purge, where to resume; null to start. See <see cref="NextEntry"/>.</param>
 internal sealed class MigrationInvocation(
     GrainClass grain,
     GrainPath path,

@@ -6,10 +6,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>A row that a call will probably look up.</summary>
-/// <param name="Next">Gives the key that follows from the row's value; null if none does.</param>
+/// <param name="Next">Returns the key that follows from the row's value; null if none does.</param>
 internal readonly record struct PredictedRow(string Key, Func<ReadOnlyMemory<byte>, string?>? Next = null);
 
-/// <summary>Tells the <see cref="Prefetcher"/> the rows of the calls' ids and grains, and those that the features predict.</summary>
+/// <summary>Lists the rows for the <see cref="Prefetcher"/>: call ids, grains, and what features predict.</summary>
 /// <remarks>The storage finds a row several times faster among sorted keys than in the middle of a call.</remarks>
 internal sealed class RowPredictor(GrainClasses classes, RowCache cache)
 {

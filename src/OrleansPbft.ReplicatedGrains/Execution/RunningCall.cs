@@ -3,9 +3,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>What calls see of the cluster beside the table of the grains.</summary>
+/// <summary>The cluster's settings that grain calls use in addition to the table of grains.</summary>
 /// <param name="Cluster">The cluster's id, in the form in which it is stored and signed.</param>
-/// <param name="RoleAuthority">The clients that may give names and roles.</param>
+/// <param name="RoleAuthority">The clients that may assign names and roles.</param>
 /// <param name="ListedClients">The clients that may use the cluster; null if all may.</param>
 /// <param name="MayHaveHidden">See <see cref="OrderedStore.MayHaveHidden"/>.</param>
 /// <param name="Restores">See <see cref="GrainOutcomeApplier.Restores"/>.</param>

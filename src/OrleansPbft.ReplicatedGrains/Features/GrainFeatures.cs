@@ -2,7 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The register of the features and of all kinds of rows. Runner, applier and import find the features here.</summary>
+/// <summary>The registry of all features and kinds of rows, for the runner, the applier and the import.</summary>
 internal static class GrainFeatures
 {
     public static RowKind[] Rows { get; } =

@@ -15,12 +15,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// The user on whose behalf the client called, with the user's effective roles at that time; null if there was no user.
 /// </param>
 /// <param name="Relay">For a <see cref="SignedCall"/>, the id of its relay; otherwise null.</param>
-internal sealed record StoredCaller(string Client, GrainUser? User, string? Relay = null);
+internal sealed record StoredCaller(ClientId Client, GrainUser? User, ClientId? Relay = null);
 
 /// <summary>Stores the names and roles of clients. <see cref="RoleCalls"/> decides who may change them.</summary>
 /// <remarks>
-/// A quorum can reduce a domain's roles, and an import can bring any. So the stored roles are intersected with the
-/// domain's whenever they are read.
+/// A quorum can reduce a domain's roles, and an import can contain any roles. So the stored roles are intersected with
+/// the domain's whenever they are read.
 /// </remarks>
 internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList authority)
 {
@@ -29,7 +29,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>The domains of removed keys and names. No other domain can take these, and no server can claim the names.</summary>
     public const string Former = "~former/";
 
-    /// <summary>The users for whom a server has written. Only an explicit move gives such a name to a key.</summary>
+    /// <summary>The users for whom a server has written. Only an explicit move assigns such a name to a key.</summary>
     public const string Users = "~user/";
 
     private const string FormerKey = Former + "key/";
@@ -81,7 +81,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <inheritdoc cref="IDomainSource.DomainOf"/>
     public string? DomainOf(ClientId client) => FindStored(client)?.Domain ?? state.Get<string>($"{FormerKey}{client}");
 
-    /// <summary>Gets the domain that may give a name. A name without an @ gets one only from an import.</summary>
+    /// <summary>Gets the domain that may assign a name. A name without an @ gets one only from an import.</summary>
     public string? DomainOf(string name) =>
         Domain.In(name) ?? (FindHolder(name) is { } holder ? DomainOf(holder) : state.Get<string>(FormerName + name));
 
@@ -101,7 +101,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         return page;
     }
 
-    /// <param name="isMoved">True for a user who has moved from a server. She keeps her name, which may be in any script.</param>
+    /// <param name="isMoved">True for a user who has moved from a server, whose name may be in any script.</param>
     /// <exception cref="OperationRejectedException">The name is malformed.</exception>
     public static void RequireName(string name, bool isMoved)
     {
@@ -109,7 +109,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             return;
         if (!Domain.IsRole(name) || name[0] == '@' || (Domain.In(name) is { } domain && !Domain.IsName(domain)))
             throw new OperationRejectedException(
-                $"A name has {Domain.RoleRule}. It may end with one @ and a domain, which has {Domain.NameRule}."
+                $"A name must consist of {Domain.RoleRule}. It may end with one @ and a domain, which must consist of {Domain.NameRule}."
             );
     }
 
@@ -120,8 +120,8 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         RequireName(entry.Name, entry.IsMovedFromServer);
         if (entry.Users is { } grant && !Domain.IsName(grant.Domain))
             throw new OperationRejectedException($"A domain has {Domain.NameRule}.");
-        entry = MapRoles(entry with { Id = $"{client}" }, Normalize);
-        if (state.Get<string>(ByName + entry.Name) is { } other && other != entry.Id)
+        entry = MapRoles(entry with { Id = client }, Normalize);
+        if (state.Get<string>(ByName + entry.Name) is { } other && other != $"{client}")
             throw new OperationRejectedException(
                 $"The client {other} has the name {entry.Name}. Remove that client first, or choose another name."
             );
@@ -140,8 +140,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <inheritdoc cref="Set" path="/exception"/>
     public IEnumerable<(string Domain, string Role)> Import(ClientInfo entry, string? defaultDomain)
     {
-        if (!ClientId.TryParse(entry.Id, out var client))
-            throw new InvalidDataException("A client's id has 32 hexadecimal digits.");
+        var client = entry.Id;
         var domain = Domain.In(entry.Name) ?? entry.Domain;
         if (authority.HasDomains)
         {
@@ -175,14 +174,14 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         TryAdmit(client, grant, user, out var problem)
         ?? throw new UnauthorizedAccessException($"The client {client} may not call for this user. {problem}");
 
-    /// <summary>Says why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
+    /// <summary>Returns why a client may not relay the <see cref="SignedCall"/>s of a key; null if it may.</summary>
     public string? FindRelayRefusal(ClientId relay, ClientId signer)
     {
         if (FindStored(relay)?.Domain is not { } domain)
-            return $"The client {relay} may relay no calls. It needs a name in its users' domain, from EnrollAsync or 'pbft grains roles set'.";
+            return $"The client {relay} may not relay calls. It needs a name in its users' domain, from EnrollClientAsync or 'pbft grains roles set'.";
         return FindStored(signer) is { IsRelayed: true } user && user.Domain == domain
             ? null
-            : $"The key {signer} is not enrolled as a user of {domain}. That domain's authority can enroll it, with EnrollUserAsync or 'pbft grains roles set --relayed'.";
+            : $"The key {signer} is not enrolled as a user of {domain}. That domain's authority can enroll it, with EnrollSigningUserAsync or 'pbft grains roles set --relayed'.";
     }
 
     /// <summary>Checks a stored caller as if the caller called now, so that a revocation also reaches queued work.</summary>
@@ -190,7 +189,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <returns>Null if the client is neither listed nor inherited, or may no longer call for the user.</returns>
     public (ClientId Client, ClientInfo? User)? Readmit(StoredCaller? caller, IClientList? listed)
     {
-        if (caller is null || !ClientId.TryParse(caller.Client, out var client))
+        if (caller is not { Client: var client })
             return null;
         if (caller.Relay is not null)
             return FindStored(client) is { IsRelayed: true } ? (client, null) : null;
@@ -217,7 +216,7 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
         entry with
         {
             Roles = map(entry.Roles),
-            Users = entry.Users is { } grant ? grant with { Roles = map(grant.Roles) } : null,
+            Users = entry.Users is { } grant ? new(grant.Domain, map(grant.Roles)) : null,
         };
 
     private static string[] Normalize(IReadOnlyList<string> roles) =>
@@ -244,16 +243,16 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     {
         problem =
             grant is null
-                ? "It may call for no user. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
+                ? "The client is not allowed to call on behalf of users. The role authority can allow that, with AllowUsersAsync or 'pbft grains roles users'."
             : Domain.In(user.Name) != grant.Domain
-                ? $"The names of its users end with @{grant.Domain}, and have no other @. Write any other as %40."
+                ? $"The names of its users must end with @{grant.Domain}, and contain no other @. Write any other as %40."
             : !UserName.IsValid(user.Name) && !HasUser(user.Name) // an import can bring any name
-                ? $"A user's name has at most {UserName.MaxChars} characters. It has no control or invisible characters, no padding, and nothing else that looks like an @."
+                ? $"A user's name must be at most {UserName.MaxChars} characters long. It must contain no control or invisible characters, no padding, and nothing else that looks like an @."
             : state.Contains(ByName + user.Name) ? "A client has that name."
             : state.Contains(FormerName + user.Name) ? "A key has had that name, so only a key can have it again."
             : null;
         return problem is null
-            ? new($"{client}", user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain }
+            ? new(client, user.Name, [.. grant!.Roles.Intersect(user.Roles)]) { Domain = grant.Domain }
             : null;
     }
 }

@@ -52,7 +52,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             client,
             "A key stays in its first domain, so its holder needs a new key to join another."
         );
-        var entry = new ClientInfo($"{client}", name, roles)
+        var entry = new ClientInfo(client, name, roles)
         {
             Users = before?.Users,
             Domain = _clients.DomainOf(name),
@@ -156,7 +156,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
         if (after is { IsMovedFromServer: true })
             yield return StoredChange.Of("isMovedFromServer", true);
         if (after?.Users is { } grant)
-            yield return StoredChange.Of("users", grant with { Roles = grant.Roles.ToArray() });
+            yield return StoredChange.Of("users", new UserGrant(grant.Domain, grant.Roles.ToArray()));
         else if (before?.Users is not null)
             yield return StoredChange.Removed("users");
     }
@@ -168,7 +168,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             : throw new UnauthorizedAccessException(
                 _authority.IsEmpty
                     ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
-                    : $"Only the role authority ({string.Join(", ", _authority)}) may change roles, and the client {transaction.Caller} is not it."
+                    : $"Only the role authority ({string.Join(", ", _authority)}) may change roles, and the client {transaction.Caller} is not that authority."
             );
 
     private string? OwnerOf(ClientId client) => _clients.DomainOf(client) ?? _authority.DomainOf(client)?.Name;

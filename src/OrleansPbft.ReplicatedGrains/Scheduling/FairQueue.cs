@@ -26,12 +26,12 @@ internal readonly record struct Lane(string Name, bool IsPostponed)
 internal sealed record LaneHead(long Due, string Key);
 
 /// <summary>
-/// A fair queue of scheduled work in the replicated state (ADR 0065). Lanes with due work take turns.
-/// The queue holds only the items' keys, and no operation takes longer with the length of a lane.
+/// A fair queue of scheduled work in the replicated state (ADR 0065). Lanes with due work take turns (round-robin). The
+/// queue holds only the items' keys, and no operation's cost grows with a lane's length.
 /// </summary>
 /// <remarks>
-/// An item on which the replicas differ ends its poll. So suspect lanes wait in a rotation of their own. A lane is
-/// suspect if it holds postponed items, or is on probation after such a failure.
+/// An item on which the replicas differ ends its scheduler poll, so <em>suspect</em> lanes are queued separately. A
+/// lane is suspect if it holds postponed items, or is on probation after such a failure.
 /// </remarks>
 internal sealed class FairQueue(ServiceState state)
 {
@@ -66,9 +66,7 @@ internal sealed class FairQueue(ServiceState state)
     /// <summary>Returns the probation of a regular lane; null if there is none.</summary>
     public Probation? ProbationOf(Lane lane) => state.Get<Probation>(Probations + lane);
 
-    /// <summary>
-    /// Adds an item. A new lane goes behind the lanes that are due now.
-    /// </summary>
+    /// <summary>Adds an item. A new lane goes behind the lanes that are due now.</summary>
     /// <param name="key">The key under which the item is stored. Unless the id ends it, no slash does.</param>
     public void Add(Lane lane, string key, string id, Instant now)
     {
@@ -132,7 +130,7 @@ internal sealed class FairQueue(ServiceState state)
         state.Delete(Places + lane);
 
         // A probation outlasts its empty lane, because differing items may arrive one by one. The probation ends with
-        // the last postponed item, so that no row stays for good.
+        // the last postponed item, so that no row remains forever.
         var regular = lane with { IsPostponed = false };
         if (!state.Contains(Places + (lane with { IsPostponed = true })) && state.Delete(Probations + regular))
             Update(regular);
@@ -166,7 +164,7 @@ internal sealed class FairQueue(ServiceState state)
         return new(DueOf(id), stored.EndsWith('/') ? stored + id : stored);
     }
 
-    /// <summary>A lane's place in its rotation. Times are in microseconds of agreed time.</summary>
+    /// <summary>A lane's position in its round-robin queue. Times are in microseconds of agreed time.</summary>
     /// <param name="Since">When the lane last went to the back.</param>
     /// <param name="Ticket">The state's revision at that moment. It orders lanes with the same time.</param>
     /// <param name="Time">When the lane begins to wait for its turn.</param>

@@ -2,10 +2,10 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The work that a grain has scheduled, or that is held for it, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
 /// <remarks>
-/// The right to read a state must not reveal who has called, or with what. So this has no caller, no argument, and not
-/// the key of a call's receiver.
+/// The right to read a state must not reveal who has called, or with what. So this record omits the caller, the
+/// arguments, and the key of a call's receiver.
 /// </remarks>
-/// <param name="HasMore">True if a list has ended at one of the limits.</param>
+/// <param name="HasMore">True if a list was truncated at one of the limits.</param>
 internal sealed record GrainWork(
     List<WaitingReminder> Reminders,
     List<WaitingCall> OneWayCalls,

@@ -157,7 +157,7 @@ internal sealed class HeldWork(ServiceState state)
     }
 }
 
-/// <summary>Wakes held work in polls, and tells the operator of it.</summary>
+/// <summary>Wakes held work during scheduler polls, and reports held work to the operator.</summary>
 internal sealed class HeldBacklog(ServiceState state) : BatchFeature
 {
     private readonly HeldWork _held = new(state);

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Decides when a silo polls. A <em>poll</em> is an ordered request that runs the due <see cref="ScheduledWork"/>.
+/// Decides when a silo sends a <em>scheduler poll</em>, the request that runs due <see cref="ScheduledWork"/>.
 /// </summary>
 /// <remarks>
 /// The primary's silo polls as soon as work is due. The replicas replace a primary that is down, so no work waits for
@@ -55,8 +55,8 @@ internal sealed class PollSchedule(ReminderClock clock)
     }
 
     /// <summary>
-    /// Chooses how many operations the next poll has. One that finds no work still takes room in the batch, so polls are
-    /// large only during a backlog.
+    /// Chooses how many operations the next poll has. An operation that finds no work still occupies space in the
+    /// batch, so polls are large only during a backlog.
     /// </summary>
     public int CountItems(ProtocolOptions options)
     {

@@ -30,9 +30,7 @@ internal sealed class Reminders(ServiceState state)
     /// <summary>The channels of <see cref="HeldWork"/>, under their receivers. Their rows are sorted by place.</summary>
     private const string HeldChannels = ByTime + "held/";
 
-    /// <summary>
-    /// The size limit of new work. Postponing or holding it enlarges a record, and must not fail.
-    /// </summary>
+    /// <summary>The size limit of new work. Postponing or holding it enlarges a record, and must not fail.</summary>
     private const int MaxNewBytes = ServiceState.MaxBytes - (8 << 10);
 
     public static RowKind[] Rows =>
@@ -87,11 +85,11 @@ internal sealed class Reminders(ServiceState state)
     /// <exception cref="OperationRejectedException">The work is too large. Nothing has changed.</exception>
     public void Add(ScheduledWork work, Instant now = default)
     {
-        // Encoding can fail, and the grain may catch that and go on. So it comes before the first write.
+        // Encoding can fail, and the grain may catch that and continue. So encode before the first write.
         var stored = state.Encode(work);
         if (work is { Postponements: 0, Hold: null } && stored.Length > MaxNewBytes)
             throw new OperationRejectedException(
-                $"The {work.Describe()} {work.Grain}.{work.Name} takes {stored.Length} bytes, and the limit is {MaxNewBytes}. Let the receiver fetch the data."
+                $"The {work.Describe()} {work.Grain}.{work.Name} is {stored.Length} bytes long, and the limit is {MaxNewBytes}. Let the receiver fetch the data."
             );
         if (work is Reminder)
         {
@@ -217,7 +215,7 @@ internal sealed class Reminders(ServiceState state)
     /// Finds a grain's first reminders by name, the first one-way calls in its channel, and the work that is held for it.
     /// Other work is stored only under its time or its stream, so finding it would take a scan.
     /// </summary>
-    /// <param name="copy">Gets the rows that were read, so that it gives the same answer; null for none.</param>
+    /// <param name="copy">Receives the rows that were read, so that it yields the same answer; null for none.</param>
     /// <returns>Null if there is no such work.</returns>
     public GrainWork? FindWorkOf(GrainPath grain, ServiceState? copy = null)
     {

@@ -27,7 +27,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>Names the FIFO channel in which the work keeps its order; null if it needs none.</summary>
     public virtual string? Channel => null;
 
-    /// <summary>Tells the work from other work that is due at the same time, and orders such work.</summary>
+    /// <summary>Distinguishes and orders the items that are due at the same time.</summary>
     public abstract string SortKey { get; }
 
     /// <inheritdoc cref="GrainTransaction.Origin"/>
@@ -52,8 +52,8 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
 
     /// <summary>Returns the work to schedule after the replicas did not agree on its outcome.</summary>
     /// <remarks>
-    /// The work is never dropped, because it may be innocent: a faulty replica and a correct one that could not finish
-    /// the work are enough to fail it.
+    /// The work is never dropped, because it may be valid: a faulty replica and a correct one that could not finish the
+    /// work are enough to fail it.
     /// </remarks>
     public ScheduledWork Postponed(Instant now) =>
         (this with { Postponements = Postponements + 1, Hold = null }).BackOff(now, Postponements);
@@ -147,13 +147,13 @@ internal sealed record Reminder(
         var isOnce = period == Timeout.InfiniteTimeSpan;
         if (name.Length is 0 or > MaxNameChars)
             throw new OperationRejectedException(
-                $"A reminder has a name of 1 to {MaxNameChars} characters, not {name.Length}."
+                $"A reminder must have a name of 1 to {MaxNameChars} characters, not {name.Length}."
             );
         if (dueTime < TimeSpan.Zero || dueTime > MaxTime)
-            throw new OperationRejectedException($"A reminder is due within ten years, not in {dueTime}.");
+            throw new OperationRejectedException($"A reminder must be due within ten years, not in {dueTime}.");
         if (!isOnce && (period < MinPeriod || period > MaxTime))
             throw new OperationRejectedException(
-                $"A reminder has a period from a second to ten years, or Timeout.InfiniteTimeSpan, not {period}."
+                $"A reminder must have a period from a second to ten years, or Timeout.InfiniteTimeSpan, not {period}."
             );
         var due = now.Plus(dueTime).Microseconds;
         return new(grain.Name, grain.Key, name, due, due, isOnce ? 0 : period.Ticks / TimeSpan.TicksPerMicrosecond);

@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The parts of a <see cref="ScheduledWork.Origin"/>, which is stored as <c>client[@member][/user]</c>.</summary>
 /// <param name="User">Null if the client has called for itself.</param>
-/// <param name="Member">Pays for the work's growth, also if the client is removed meanwhile. Null for nobody.</param>
+/// <param name="Member">Is charged for the work's state growth, even if the client is removed; or null.</param>
 internal readonly record struct WorkOrigin(ClientId Client, string? User, string? Member)
 {
     /// <summary>Returns null if the text is missing or malformed.</summary>

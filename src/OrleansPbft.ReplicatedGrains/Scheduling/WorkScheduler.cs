@@ -5,9 +5,17 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Chooses the scheduled work for one operation of a poll, and moves that work through its queues (ADR 0065). It runs no
-/// grain, so a replica that only applies outcomes can tell which item a failed operation has tried.
+/// Chooses the <see cref="ScheduledWork"/> item for one operation of a <em>scheduler poll</em>, the request that runs
+/// due work (<see cref="PollSchedule"/>), and updates the queues (ADR 0065). The scheduler runs no grain, so a replica
+/// that only applies outcomes can determine which item a failed operation tried.
 /// </summary>
+/// <remarks>
+/// A <see cref="Lane"/> queues the items that one client has caused for one grain method. Lanes are served round-robin,
+/// in <em>turns</em> of up to <see cref="FairQueue.ItemsPerTurn"/> items. Items that must stay in order first wait in a
+/// FIFO <em>channel</em> (<see cref="Reminders"/>), and only a channel's first item is in a lane. If the replicas reach
+/// no agreed outcome for an item, its lane is on <em>probation</em> until later items are agreed. An item that fails in
+/// that way during a probation is <em>postponed</em> to a separate lane. Both kinds of lane are <em>suspect</em>.
+/// </remarks>
 internal sealed class WorkScheduler(
     ServiceState state,
     BatchFeature[] features,
@@ -15,10 +23,10 @@ internal sealed class WorkScheduler(
     OperationContext context
 )
 {
-    /// <summary>The most operations in a silo's poll.</summary>
+    /// <summary>The maximum number of operations in a scheduler poll. Each runs at most one item.</summary>
     public const int MaxPollItems = 100;
 
-    private const int MaxPostponedBytes = 1 << 20; // of the arguments that one failure moves
+    private const int MaxPostponedBytes = 1 << 20; // limits the arguments of the calls that one failure postpones
 
     private static readonly byte[] EncodedPoll = GrainCall.Remind.Encode();
 
@@ -28,10 +36,10 @@ internal sealed class WorkScheduler(
 
     public static bool IsPoll(ReadOnlySpan<byte> operation) => operation.SequenceEqual(EncodedPoll);
 
-    /// <summary>Returns the item whose turn it is; null if none is due, or <see cref="FindCleanup"/> has the turn.</summary>
+    /// <summary>Returns the item to run next; null if none is due, or <see cref="FindCleanup"/> goes first.</summary>
     /// <remarks>
-    /// An item that fails without an outcome ends its poll. So while other work is due, the suspect lanes get only the
-    /// first operation of every other poll.
+    /// An item without an agreed outcome ends its scheduler poll. So while other work is due, suspect lanes may use
+    /// only the first operation of every second poll.
     /// </remarks>
     public ScheduledWork? FindNext()
     {
@@ -43,10 +51,11 @@ internal sealed class WorkScheduler(
     }
 
     /// <inheritdoc cref="BatchFeature.FindCleanup"/>
+    /// <remarks>One such step handles an <em>orphan</em>: an outbox request that waits for a former member.</remarks>
     public Func<OperationEffects>? FindCleanup() =>
         features.Select(feature => feature.FindCleanup(members, Now)).FirstOrDefault(static found => found is not null);
 
-    /// <summary>Takes the item that <see cref="FindNext"/> has returned out of its queue.</summary>
+    /// <summary>Dequeues the item that <see cref="FindNext"/> returned, and may end its lane's turn.</summary>
     /// <inheritdoc cref="Dequeue" path="/returns"/>
     public ScheduledWork Take(ScheduledWork work)
     {
@@ -69,10 +78,10 @@ internal sealed class WorkScheduler(
             Retry(report);
     }
 
-    /// <summary>Handles an item that has failed without an outcome. Returns true if later items will overtake it.</summary>
+    /// <summary>Handles an item without an agreed outcome. Returns true if the item was postponed.</summary>
     /// <remarks>
-    /// The item may be innocent, because a liar and one restart are enough to fail it. So after the first such failure
-    /// in a lane, the item keeps its place.
+    /// The item may be valid, because one faulty replica and one restart are enough to fail it. So the first such
+    /// failure in a lane only starts a <see cref="FairQueue.Probation"/>, and the item keeps its position.
     /// </remarks>
     public bool Discard(ScheduledWork failed)
     {
@@ -92,7 +101,7 @@ internal sealed class WorkScheduler(
         return probation is not null;
     }
 
-    /// <remarks>Held work in a channel stays held, so that it keeps its place before the later work.</remarks>
+    /// <remarks>Work in a channel keeps its <see cref="Hold"/>, so that it stays ahead of later work.</remarks>
     private void Retry(ScheduledWork work) =>
         _scheduled.Add(work with { Postponements = 0, Hold = work.Channel is null ? null : work.Hold }, Now);
 
@@ -104,7 +113,7 @@ internal sealed class WorkScheduler(
     }
 
     /// <remarks>
-    /// A grain's one-way calls run in order, so taking turns does not help the later calls of the same sender. When
+    /// A grain's one-way calls run in order, so serving lanes round-robin does not help that sender's later calls. When
     /// calls keep failing, the sender's next calls in that lane are therefore postponed too, without being tried. Their
     /// number doubles with each failure.
     /// </remarks>

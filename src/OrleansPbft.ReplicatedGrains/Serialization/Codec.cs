@@ -7,7 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Writes, reads and copies the values of one declared type (ADR 0040, ADR 0066). Equal contents have equal bytes at
-/// every replica, and a value is kept or refused, never changed.
+/// every replica, and a value is stored exactly or rejected.
 /// </summary>
 /// <remarks>Only a whole value passes these untyped methods. Its parts use those of <see cref="Codec{T}"/>.</remarks>
 internal abstract class Codec(Type type)
@@ -133,7 +133,7 @@ internal abstract class Codec<T>(Type? type = null) : Codec(type ?? typeof(T))
 }
 
 /// <typeparam name="T">
-/// The type, or <see cref="object"/> for a type such as a pointer that is no type argument.
+/// The type, or <see cref="object"/> for a type such as a pointer that cannot be a type argument.
 /// </typeparam>
 internal sealed class UnsupportedCodec<T>(Type type, string remedy) : Codec<T>(type)
 {
@@ -163,7 +163,7 @@ internal sealed class CodecException(string problem) : Exception(problem)
     }
 }
 
-/// <summary>Begins the message of a refusal, such as "The result". Only a refusal formats it.</summary>
+/// <summary>The subject of an error message, such as "The result". It is formatted only on failure.</summary>
 /// <param name="Grain">The grain that the value belongs to, if any.</param>
 internal readonly record struct ValueName(string Text, GrainPath? Grain = null)
 {

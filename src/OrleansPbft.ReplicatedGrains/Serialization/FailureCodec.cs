@@ -63,7 +63,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
             RetryAfter = value is PbftBusyException busy ? busy.RetryAfter : default,
             Sequence = value is PbftResultDroppedException dropped ? dropped.Sequence.Value : default,
             Status = value is PbftOperationException operation ? operation.Status : default,
-            HttpStatus = (value as PbftRefusedException)?.Status,
+            HttpStatus = (value as PbftRefusedException)?.StatusCode,
             ResumeAfter = (value as PbftEventsExpiredException)?.ResumeAfter.ToString(),
             Token = (value as PbftOutcomeUnknownException)?.Token,
             CallId = (value as PbftOutcomeUnknownException)?.CallId,

@@ -5,8 +5,8 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Makes a new object of a type, from which a reader takes the members that its input lacks. The constructor never gets
-/// a value that was read, so it can neither change nor refuse one (ADR 0073).
+/// Creates a new object of a type, from which a reader takes the members that its input lacks. The constructor never
+/// receives a value that was read, so it can neither change nor refuse one (ADR 0073).
 /// </summary>
 internal sealed class MemberDefaults
 {

@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Makes the codecs of NodaTime, which use its patterns for ISO 8601. The patterns are found by reflection, so that
+/// Creates the codecs for NodaTime, which use its patterns for ISO 8601. The patterns are found by reflection, so that
 /// nobody else needs that package.
 /// </summary>
 internal static class NodaTimeCodec

@@ -9,7 +9,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A number. The stored form does not tell its type, so an upgrade can change that type.</summary>
+/// <summary>A number. The stored form does not record its type, so an upgrade can change that type.</summary>
 internal abstract class NumberCodec<T> : ScalarCodec<T>
     where T : struct, INumber<T>
 {

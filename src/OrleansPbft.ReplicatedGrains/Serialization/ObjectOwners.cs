@@ -41,7 +41,9 @@ internal sealed class ObjectOwners
             IsWritable.EnsureCapacity(IsWritable.Count + objects);
     }
 
-    /// <summary>Returns false if a change through one member would be seen through another.</summary>
+    /// <summary>
+    /// Records a reference. Returns false if a change through it would be visible through an earlier one.
+    /// </summary>
     public bool TryAdd(object value, bool isWritable) =>
         IsWritable.TryAdd(value, isWritable) || !(isWritable || IsWritable[value]);
 }

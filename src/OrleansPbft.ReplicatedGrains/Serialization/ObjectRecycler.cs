@@ -15,7 +15,7 @@ internal sealed class ObjectRecycler
     public object NextObject(Type type) =>
         Next() is { } old && old.GetType() == type ? old : Replace(RuntimeHelpers.GetUninitializedObject(type));
 
-    /// <summary>Returns an equal string that is no literal and occurs nowhere else in the copy.</summary>
+    /// <summary>Returns an equal string that is not a literal and occurs nowhere else in the copy.</summary>
     public string NextString(string text) => Next() is string old && old == text ? old : Replace(new string(text));
 
     /// <summary>Ends a copy, and lets go of the objects that it has not used.</summary>

@@ -13,7 +13,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </remarks>
 internal static class PositionalRecord
 {
-    /// <summary>Returns null if the type is no positional record, or if its constructor is not plain.</summary>
+    /// <summary>Returns null if the type is not a positional record, or if its constructor is not plain.</summary>
     public static ConstructorInfo? FindPlainConstructor(Type type) =>
         Array.Find(type.GetMethods(TypeMember.Own), static method =>
             method.Name == "Deconstruct" && method.IsDefined(typeof(CompilerGeneratedAttribute))

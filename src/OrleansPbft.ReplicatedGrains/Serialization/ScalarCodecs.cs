@@ -141,7 +141,7 @@ internal sealed class CharCodec : ScalarCodec<char>
     public override char Parse(ValueReader reader, string text) => text is [var only] ? only : throw Mismatch();
 }
 
-/// <summary>A URI that every system reads alike.</summary>
+/// <summary>A URI that every system parses identically.</summary>
 internal sealed class UriCodec : ScalarCodec<Uri>
 {
     public override string Format(Uri value) =>

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Declared">The name of its property or parameter, in camel case, without leading underscores.</param>
 /// <param name="Name">Its name in JSON.</param>
 /// <param name="StoredName">Its name in states: its <c>[Id]</c>, or else its name.</param>
-/// <param name="IsIgnored">True if its declaration asks that it is not kept.</param>
+/// <param name="IsIgnored">True if its declaration excludes it from serialization.</param>
 internal sealed record TypeMember(FieldInfo Field, string Declared, string Name, string StoredName, bool IsIgnored)
 {
     public const BindingFlags AnyInstance = BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;

@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The limits while one value is copied from object to object.</summary>
 /// <remarks>
 /// Copying runs no code of the application, and refuses nothing. The copier gives up on a value that is unusual or near
-/// a limit, and its caller then encodes the value. So only the writer has the rules for what can be kept.
+/// a limit, and its caller then encodes the value. So only the writer has the rules for what can be stored.
 /// </remarks>
 /// <param name="isSnapshot">
 /// True if the value need not be checked: its copy is only compared or written, or the value is a checked copy itself.

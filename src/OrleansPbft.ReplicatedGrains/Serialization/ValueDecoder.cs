@@ -83,7 +83,7 @@ internal ref struct ValueDecoder(ValueReader reader, ReadOnlyMemory<byte> bytes,
     public Int128 ReadInteger() =>
         Pack.NextCode == MessagePackCode.UInt64 ? Pack.ReadUInt64() : (Int128)Pack.ReadInt64();
 
-    /// <summary>Reads any number in the syntax of JSON. The text is empty if the next value is no number.</summary>
+    /// <summary>Reads any number in the syntax of JSON. The text is empty if the next value is not a number.</summary>
     public ReadOnlySpan<byte> ReadNumber() =>
         Next switch
         {

@@ -192,6 +192,6 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
 
     private readonly OperationRejectedException TooMuchMemory() =>
         new(
-            $"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IDurableDictionary or IDurableList."
+            $"{what} would take more than {MaxStateMemory} bytes of memory when it is read. Keep large collections in an IReplicatedDictionary or IReplicatedList."
         );
 }

@@ -24,7 +24,7 @@ internal readonly record struct CollectionHeader(long Id, int Count, long Head)
     /// </summary>
     private const int MaxDeletedAtOnce = 32;
 
-    /// <exception cref="OperationRejectedException">The bytes are no header.</exception>
+    /// <exception cref="OperationRejectedException">The bytes are not a header.</exception>
     public static CollectionHeader Parse(ReadOnlyMemory<byte> bytes)
     {
         var reader = new MessagePackReader(bytes);

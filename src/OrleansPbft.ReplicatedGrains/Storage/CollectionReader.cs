@@ -89,7 +89,7 @@ internal sealed class CollectionReader(GrainTransaction transaction, GrainClass 
     private byte[]? TryConvert(ReadOnlyMemory<byte> stored, out string problem)
     {
         var value = stored.Length > PageBytes ? default : _view.ToFeed(new(grain, _facet), path, stored);
-        problem = value.Problem ?? $"It takes more than {PageBytes} bytes. Let a method of the grain return its parts.";
+        problem = value.Problem ?? $"The entry is larger than {PageBytes} bytes. Let a grain method return its parts.";
         if (value.Bytes is null || StoredForm.TryToJson(value.Bytes, dropsLabels: true, PageBytes) is not { } plain)
             return null;
 

@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableDictionary<TKey, TValue>,
+        IReplicatedDictionary<TKey, TValue>,
         IReversible<KeyValuePair<TKey, TValue>>
     where TKey : notnull
 {
@@ -71,7 +71,7 @@ internal sealed class DurableDictionary<TKey, TValue>(GrainActivation activation
     {
         var encoded = OrderedKey.Encode(key);
         if (Has(encoded))
-            throw CreateException(static name => new ArgumentException($"{name} has this key already."));
+            throw CreateException(static name => new ArgumentException($"{name} already contains this key."));
         Put(encoded, KeyValuePair.Create(key, value));
     }
 

@@ -1,11 +1,9 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>
-/// A grain's persistent list. Each element is stored separately in the replicated state, under its index.
-/// </summary>
+/// <summary>A grain's persistent list. Each element is a row of the replicated state, under its index.</summary>
 internal sealed class DurableList<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableList<T>,
+        IReplicatedList<T>,
         IReversible<T>
 {
     public bool IsReadOnly => false;

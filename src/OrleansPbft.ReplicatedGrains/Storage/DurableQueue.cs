@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal sealed class DurableQueue<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableQueue<T>,
+        IReplicatedQueue<T>,
         IReversible<T>
 {
     public void Enqueue(T item) => Put(OrderedKey.Encode(Header.Head + Count), item);

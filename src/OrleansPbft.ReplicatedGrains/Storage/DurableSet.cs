@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal sealed class DurableSet<T>(GrainActivation activation, GrainFacet facet)
     : EntryTable(activation, facet),
-        IDurableSet<T>,
+        IReplicatedSet<T>,
         IReversible<T>
     where T : notnull
 {

@@ -206,7 +206,7 @@ internal abstract class EntryTable(GrainActivation activation, GrainFacet facet)
     {
         if (key.Length > MaxKeyChars)
             throw new OperationRejectedException(
-                $"The key of an entry has at most {MaxKeyChars} characters, not {key.Length}."
+                $"The key of an entry must be at most {MaxKeyChars} characters long, not {key.Length}."
             );
         GrainMeter.Charge(GrainPrices.StepsPerLookup);
         GrainMeter.Current?.Entries += 1;

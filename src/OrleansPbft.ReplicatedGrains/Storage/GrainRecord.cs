@@ -203,7 +203,7 @@ internal sealed class GrainRecord
         var bytes = Join(_members, buffer);
         if (bytes.Length > ServiceState.MaxBytes)
             throw new OperationRejectedException(
-                $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IDurableDictionary or IDurableList."
+                $"The state of {path} takes more than {ServiceState.MaxBytes} bytes. Keep large collections in an IReplicatedDictionary or IReplicatedList."
             );
         state.PutBytes(path, bytes);
     }

@@ -79,7 +79,7 @@ internal sealed class KeyLayout
             );
         if (query.Prefix is not null && Parts[next].Codec.Type != typeof(string))
             throw new OperationRejectedException(
-                $"Part {next + 1} is no string, so it has no prefix. Use a lower and an upper bound."
+                $"Part {next + 1} is not a string, so it has no prefix. Use a lower and an upper bound."
             );
 
         var head = string.Concat(
@@ -117,7 +117,7 @@ internal sealed class KeyLayout
     {
         var what = $"Part {index + 1} of the range";
         if (text is null || text.Length > _maxChars)
-            throw new OperationRejectedException($"{what} must be a text of at most {_maxChars} characters.");
+            throw new OperationRejectedException($"{what} must be a string of at most {_maxChars} characters.");
 
         GrainMeter.Charge(GrainPrices.StepsPerLookup + text.Length);
         var (_, codec, depth, _) = Parts[index];

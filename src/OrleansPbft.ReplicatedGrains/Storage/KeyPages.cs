@@ -2,7 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Cuts sequences of grains' keys into pages, and charges the current call for them.</summary>
+/// <summary>Splits sequences of grain keys into pages, and charges the current call for them.</summary>
 internal static class KeyPages
 {
     private const int MaxKeys = 1000;
@@ -34,6 +34,6 @@ internal static class KeyPages
             last = row;
         }
 
-        return new(keys, Next: null);
+        return new(keys, next: null);
     }
 }

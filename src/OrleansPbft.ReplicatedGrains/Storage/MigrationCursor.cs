@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Where the next page of a grain's migration begins. It is stored in the <see cref="GrainRecord"/>.</summary>
 /// <param name="Source">See <see cref="MigrationParameter.Source"/>.</param>
-/// <param name="Index">For a list or a dictionary in a state, how many elements earlier pages have had.</param>
+/// <param name="Index">For a list or a dictionary in a state, how many elements earlier pages have covered.</param>
 /// <param name="Key">For a durable collection, the inclusive lower bound of the keys that are left.</param>
 internal sealed record MigrationCursor(string Source, int Index = 0, string Key = "")
 {

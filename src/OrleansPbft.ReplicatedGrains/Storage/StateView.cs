@@ -14,8 +14,8 @@ internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null,
 /// members, and without retired members. Only the grain's class knows these, so its constructors may run.
 /// </summary>
 /// <remarks>
-/// The constructors run in a made-up call (a probe). A default that comes from the clock, from random numbers or from
-/// the caller has no value until a real call stores it. Nothing tells which members such an input has reached. So if a
+/// The constructors run in a synthetic call (a probe). A default that comes from the clock, from random numbers or from
+/// the caller has no value until a real call stores it. Which members depend on such an input is unknown. So if a
 /// constructor reads any of these, all members that its object has not stored are left out.
 /// </remarks>
 /// <param name="call">The built-in call to blame if a constructor hangs.</param>
@@ -27,7 +27,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     private const int MaxProblemChars = 500;
 
     private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
-    private static readonly ClientInfo ProbeCaller = new($"{ProbeCall.Client}", "caller", []) { Domain = "domain" };
+    private static readonly ClientInfo ProbeCaller = new(ProbeCall.Client, "caller", []) { Domain = "domain" };
 
     private readonly HashSet<GrainClass> _announced = [];
     private ServiceState? _emptyState; // shared by the probes until a grain's constructor may have written to it

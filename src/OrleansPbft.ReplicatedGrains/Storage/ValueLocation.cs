@@ -9,7 +9,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </param>
 /// <param name="Collection">The name of the collection; null for a record.</param>
 /// <param name="CollectionId">The <see cref="CollectionHeader.Id"/>; 0 for a record.</param>
-/// <param name="IsClearing">True if all entries of the collection with that id are gone for good.</param>
+/// <param name="IsClearing">True if all entries of the collection with that id are permanently deleted.</param>
 internal sealed record ValueLocation(
     string Text,
     GrainPath Grain,
@@ -41,7 +41,7 @@ internal sealed record ValueLocation(
     {
         var length = rest.IndexOf('/');
         if (length < 0)
-            throw new FormatException("It is not the key of an entry of a collection.");
+            throw new FormatException("The row key is not the key of an entry of a collection.");
         var segment = rest[..length];
         rest = rest[(length + 1)..];
         return segment;

@@ -15,8 +15,8 @@ namespace OrleansPbft.Testing;
 /// exceptions of a cluster that has the default options.
 /// </summary>
 /// <remarks>
-/// Two replicas try each call. If they differ in their result or their changes, the call changes nothing, and throws a
-/// <see cref="ReplicasDisagreeException"/> that says what differed. The tester is thread-safe.
+/// Two replicas run each call. If they differ in their result or their changes, the call changes nothing, and throws a
+/// <see cref="ReplicasDisagreeException"/> that describes what differed. The tester is thread-safe.
 /// </remarks>
 /// <example>
 /// <code>
@@ -89,6 +89,10 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <summary>The rows of the first replica.</summary>
     internal ServiceState Values => _first.Values;
 
+    ClientId IPbftClient.Id => Client;
+
+    IPbftClient IPbftClient.Signer => this;
+
     private long Microseconds => (Time - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Makes the client of this name sign the next calls, and gives it exactly these roles.</summary>
@@ -103,9 +107,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <summary>Enrolls a user who signs each call, with a relay named <c>relay@</c> and the user's domain.</summary>
     /// <param name="name">A name with a domain, such as <c>ada@bank</c>. The user's key depends only on the name.</param>
     /// <param name="roles">All roles of the user.</param>
-    /// <returns>The user's client. It gets no receipts, because a tester has no ledger.</returns>
+    /// <returns>The user's client. It receives no receipts, because a tester has no ledger.</returns>
     /// <exception cref="PbftOperationException">The name has no domain or is taken, or the name or a role is malformed.</exception>
-    public SigningClient EnrollUser(string name, params string[] roles)
+    public SigningClient EnrollSigningUser(string name, params string[] roles)
     {
         using var key = KeyPair.FromSecret(SHA256.HashData(Encoding.UTF8.GetBytes(name)));
         ChangeRoles(GrainCall.SetRoles($"{key.ClientId}", name, roles, isRelayed: true));
@@ -132,10 +136,10 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <example>
     /// <code>
     /// tester.Time += TimeSpan.FromDays(1);
-    /// tester.RunReminders();
+    /// tester.RunScheduledWork();
     /// </code>
     /// </example>
-    public void RunReminders()
+    public void RunScheduledWork()
     {
         const int MaxItems = 100_000;
         OperationRejectedException? firstFailure = null;
@@ -163,9 +167,9 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     /// <summary>
     /// Answers the waiting outbox requests of one type in place of the members, and then calls
-    /// <see cref="RunReminders"/>.
+    /// <see cref="RunScheduledWork"/>.
     /// </summary>
-    /// <param name="handler">Gets a request and the member's name. It may throw an <see cref="OutboxRefusedException"/>.</param>
+    /// <param name="handler">Takes a request and a member name. May throw <see cref="OutboxRefusedException"/>.</param>
     /// <param name="members">The names of the members that answer. An empty list means all members.</param>
     /// <returns>How often the handler was called.</returns>
     /// <exception cref="PbftOperationException">
@@ -206,7 +210,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             }
         }
 
-        RunReminders();
+        RunScheduledWork();
         return calls;
     }
 
@@ -255,10 +259,10 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// keeps all such data, the file is created or updated. Commit the file with the code.
     /// </summary>
     /// <remarks>
-    /// The class of an event, a stream item or an outbox request enters the file if a call of this tester has stored
-    /// one. From then on it is compared without any call.
+    /// The class of an event, a stream item or an outbox request is added to the file if a call of this tester has
+    /// stored one. From then on it is compared without any call.
     /// </remarks>
-    /// <param name="path">The file. A relative path begins in the folder of the calling source file.</param>
+    /// <param name="path">The file. A relative path is resolved against the folder of the calling source file.</param>
     /// <param name="sourceFile">The compiler supplies this.</param>
     /// <exception cref="InvalidDataException">
     /// An upgrade could lose or misread a value, or the file is malformed. The message names each member and a remedy.
@@ -332,15 +336,18 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             ? this
             : throw new ArgumentException("A tester has only replicated grains.", nameof(service));
 
-    Task<BundleOutcome> IPbftClient.SubmitAsync(
+    Task<BundleAnswer> IPbftClient.SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: true);
 
-    Task<BundleOutcome> IPbftClient.QueryAsync(
+    Task<BundleAnswer> IPbftClient.QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: false);
+
+    Task<Receipt> IPbftClient.GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+        throw new NotSupportedException("A tester keeps no ledger, so it returns no receipts.");
 
     async Task IPbftClient.WaitAsync(ReadOnlyMemory<byte> operation, CancellationToken cancellationToken)
     {
@@ -384,7 +391,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private void ChangeRoles(GrainCall change) =>
         PbftOperationException.ThrowUnlessDone(Run(change.Encode(), TestReplica.Authority, isOrdered: true));
 
-    /// <summary>Says how the trials or reads of two replicas differ; null if they are equal.</summary>
+    /// <summary>Describes how the trials or reads of two replicas differ; null if they are equal.</summary>
     private string? Compare(TestOutcome first, TestOutcome second, bool isOrdered)
     {
         if (first.Bytes.AsSpan().SequenceEqual(second.Bytes))
@@ -394,14 +401,14 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
             : $"one answers {first.Read()}, and the other {second.Read()}";
     }
 
-    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
+    private Task<BundleAnswer> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         OperationResult[] results = [.. operations.Select(operation => Run(operation.ToArray(), Client, isOrdered))];
         // Like a real client, the tester resubmits a refused read as an ordered request.
         return !isOrdered && results.Any(static result => result.Status == ExecutionStatus.Rejected)
             ? Answer(operations, isOrdered: true)
             : Task.FromResult(
-                new BundleOutcome([.. results], default, new(_sequence), new(0b11))
+                new BundleAnswer([.. results], default, new(_sequence), new(0b11))
                 {
                     Path = isOrdered ? AnswerPath.Ordered : AnswerPath.Quorum,
                 }
@@ -418,7 +425,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     {
         if (call.Length > _first.Options.MaxRequestBytes)
             throw new ArgumentException(
-                $"The call takes {call.Length} bytes, and a request may have {_first.Options.MaxRequestBytes} (MaxRequestBytes).",
+                $"The call is {call.Length} bytes long, and the limit for a request is {_first.Options.MaxRequestBytes} (MaxRequestBytes).",
                 nameof(call)
             );
         lock (_gate)

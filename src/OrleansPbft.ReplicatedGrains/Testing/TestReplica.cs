@@ -10,8 +10,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Sequence">Its sequence number; 0 for a read that is not ordered.</param>
 /// <param name="Import">The lines of an export that replace the state first; null for none.</param>
 /// <param name="Agreed">
-/// An ordered operation is sent twice. With null, a replica only tries the operation. Then it gets the outcome to
-/// apply, which is empty if the replicas did not agree.
+/// An ordered operation is sent twice. With null, a replica only runs the trial. Then it receives the outcome to apply,
+/// which is empty if the replicas did not agree.
 /// </param>
 /// <param name="Seed">The seed of the random numbers; null for the sequence number, so that tests are repeatable.</param>
 internal sealed record TestOperation(
@@ -79,9 +79,9 @@ internal sealed class TestReplica : IGrainServiceObserver
         var values = new ServiceState(store);
         return EventLog
             .PublishersIn(values)
-            .Select(log => new EventLog(values, log).Latest.Sequence)
-            .Concat(new Reminders(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence))
-            .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence))
+            .Select(log => new EventLog(values, log).Latest.Sequence.Value)
+            .Concat(new Reminders(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
+            .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
             .DefaultIfEmpty()
             .Max();
     }
@@ -106,7 +106,7 @@ internal sealed class TestReplica : IGrainServiceObserver
                     continue;
                 if (service != _service.Name)
                     throw new InvalidDataException(
-                        $"It has the format {service}, and this version reads {_service.Name}."
+                        $"The line has the format {service}, but this version reads {_service.Name}."
                     );
                 if (entry.Value.Length <= ServiceState.PartBytes)
                     table.Apply(entry);

@@ -12,8 +12,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// and value of the replicated state.
 /// </summary>
 /// <remarks>
-/// The import checks that the grain classes can read everything that it accepts. The <see cref="RowKind"/> of a
-/// row says what becomes of it.
+/// The import checks that the grain classes can read everything that it accepts. The <see cref="RowKind"/> of a row
+/// determines how it is imported.
 /// </remarks>
 internal sealed class GrainImport(GrainClasses classes, OrderedStore store, ProtocolOptions options) : IGrainImport
 {
@@ -34,9 +34,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     public ServiceState State { get; } = new(store);
 
     /// <summary>After the first pass, a position that precedes all batches, and that no import of other lines has.</summary>
-    public EventPosition Start => new(0, 1, GrainOperation.FirstIndexOf(_checksum));
+    public EventPosition Start => new(default, 1, GrainOperation.FirstIndexOf(_checksum));
 
-    /// <summary>How many events and call ids were left out.</summary>
     public long LeftOut { get; set; }
 
     public RoleAuthorityList RoleAuthority { get; init; } = [];
@@ -106,7 +105,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         if (!key.StartsWith('~') || kind?.Import == OnImport.Copy)
             State.PutBytes(key, entry.Value.Span);
         else if (kind is null)
-            throw new InvalidDataException("No grain's key begins with a tilde.");
+            throw new InvalidDataException("The row key of a grain must not begin with a tilde.");
         else if (!Array.Exists(_features, feature => feature.TryImport(this, kind, key, entry.Value)))
             WriteReserved(kind, key, entry.Value);
     }
@@ -158,7 +157,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                     check,
                     GrainPath.Parse(key)
                         ?? throw new InvalidDataException(
-                            "Its key must be a grain type, a slash and the grain's key, such as Account/alice."
+                            "The line's key must be a grain type, a slash and the grain's key, such as Account/alice."
                         )
                 )
             : key.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal) && State.FindBytes(key) is { } bytes
@@ -180,7 +179,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>Reads a record of this library. People write such lines, so it is strict JSON, without a null for a name.</summary>
     public static T Read<T>(ReadOnlyMemory<byte> value) =>
         StoredForm.ToJson(value) is var json && json.AsSpan().SequenceEqual("null"u8)
-            ? throw new InvalidDataException("Its json is null.")
+            ? throw new InvalidDataException("The line's json is null.")
             : ServiceJson.Decode<T>(json);
 
     /// <summary>True if a stored object has this discriminator.</summary>
@@ -192,7 +191,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     private static string KeyOf(Row entry) =>
         Utf8.IsValid(entry.KeySpan)
             ? Encoding.UTF8.GetString(entry.KeySpan)
-            : throw new InvalidDataException("Its key is not UTF-8.");
+            : throw new InvalidDataException("The line's key is not UTF-8.");
 
     private string? FindSkippedType(string key, ReadOnlyMemory<byte> value)
     {
@@ -249,7 +248,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                 break;
             case { Prefix: Reminders.ByTime } or { Import: OnImport.Refuse }:
                 throw new InvalidDataException(
-                    "It is work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
+                    "The line contains work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
                 );
             case { Import: OnImport.LeaveOut }:
                 LeftOut++;

@@ -30,8 +30,8 @@ internal sealed class StoredStateCheck(
     private readonly Dictionary<string, (long Count, string Example)> _givenUp = [];
 
     /// <summary>
-    /// If not null, a value that no call could write back is no loss. This list gets its name, and its bytes in the form
-    /// of the current classes.
+    /// If not null, a value that no call could write back is not a loss. This list receives its name, and its bytes in
+    /// the form of the current classes.
     /// </summary>
     public List<(string Name, byte[] Bytes)>? Rewritten { get; init; }
 
@@ -154,7 +154,7 @@ internal sealed class StoredStateCheck(
         var store = new OrderedStore();
         var values = new ServiceState(store, GrainMeter.ChargeLoaded);
         if (!store.Restore(saved))
-            return new(["The saved state is not one of replicated grains."], [], []);
+            return new(["The saved state is not a state of replicated grains."], [], []);
         using var culture = CommonCulture.Enter();
         using var scan = new GrainTransaction(classes, values, operation: null, caller: null, budget: null);
         var features = GrainFeatures.ForCalls();
@@ -376,7 +376,7 @@ internal sealed class StoredStateCheck(
         return rewriteBytes <= _maxRewriteBytes
             ? value
             : throw new RewriteTooLargeException(
-                $"storing {what} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the most. "
+                $"storing {what} in the form of these classes would change {rewriteBytes} bytes in one call, and {_maxRewriteBytes} is the limit. "
                     + "Keep the stored form until the data has moved into a durable collection, or have MaxBatchBytes raised first."
             );
     }

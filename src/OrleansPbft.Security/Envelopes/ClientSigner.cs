@@ -6,7 +6,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Authenticates the requests and reads of one client. Each is signed, and has a MAC for each replica. Thread-safe.
+/// Authenticates the requests and reads of one client. Each is signed, and carries a MAC for each replica. Thread-safe.
 /// </summary>
 internal sealed class ClientSigner
 {
@@ -16,7 +16,7 @@ internal sealed class ClientSigner
     private readonly SessionKeys? _sessions;
     private readonly byte[] _publicKey = new byte[PublicKey.Bytes];
 
-    /// <summary>Makes a signer for one client of one cluster.</summary>
+    /// <summary>Creates a signer for one client of one cluster.</summary>
     /// <param name="keyPair">The client's keys. The signer does not dispose them.</param>
     /// <param name="signatures">The process's cache of signatures, if replicas run in it, too.</param>
     /// <param name="sessions">The client's session keys; null to leave out the MACs.</param>
@@ -110,7 +110,7 @@ internal sealed class ClientSigner
         if ((operations.IsEmpty && kind != MessageKind.Read) || operations.Length > _limits.MaxOperationsPerRequest)
         {
             throw new ArgumentException(
-                $"A {name} has 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
+                $"A {name} must contain 1 to {_limits.MaxOperationsPerRequest} operations, not {operations.Length}.",
                 nameof(operations)
             );
         }
@@ -126,7 +126,7 @@ internal sealed class ClientSigner
         if (length > _limits.MaxRequestBytes)
         {
             throw new ArgumentException(
-                $"The {name} takes {length} bytes; at most {_limits.MaxRequestBytes} are allowed.",
+                $"The {name} is {length} bytes long; at most {_limits.MaxRequestBytes} are allowed.",
                 nameof(operations)
             );
         }

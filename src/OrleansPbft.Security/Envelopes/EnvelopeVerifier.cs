@@ -4,7 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Turns received envelopes into state machine inputs with a proven sender, or says why not. Thread-safe. Never throws.
+/// Turns received envelopes into state machine inputs with an authenticated sender, or rejects them. Thread-safe. Never
+/// throws.
 /// </summary>
 /// <remarks>
 /// Cheap checks come first: lengths, cluster and sender, then the signature or the MAC, then the contents. The results
@@ -33,7 +34,7 @@ internal sealed class EnvelopeVerifier(
     // Caches the ids of known clients. Computing an id from its key would be half of the hashing for a request.
     private readonly GenerationalMap<PublicKey, ClientId> _clients = new(MaxClients);
 
-    /// <summary>What has to prove that a request comes from its client.</summary>
+    /// <summary>The kind of authentication that a client's request must carry.</summary>
     private enum Proof : byte
     {
         /// <summary>
@@ -43,7 +44,7 @@ internal sealed class EnvelopeVerifier(
         Signature = 0,
 
         /// <summary>
-        /// This replica's MAC is enough, and otherwise the signature. This applies to reads, which are never relayed,
+        /// This replica's MAC is enough, and otherwise the signature. This applies to reads, which are never forwarded,
         /// and to the requests in a proposal, which each backup checks for itself.
         /// </summary>
         MacOrSignature,
@@ -70,8 +71,8 @@ internal sealed class EnvelopeVerifier(
     /// <summary>True if only listed clients may use the cluster, and this is one of them.</summary>
     public bool Lists(ClientId client) => _access.Lists(client);
 
-    /// <summary>Verifies one envelope and adds what it says to <paramref name="inputs"/>. If the envelope
-    /// is refused, adds nothing and returns the reason.</summary>
+    /// <summary>Verifies one envelope and adds its messages to <paramref name="inputs"/>. If the envelope is refused,
+    /// adds nothing and returns the reason.</summary>
     /// <remarks>A PACK adds several inputs. A SESSION-KEY adds none, because it is handled here.</remarks>
     public RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs)
     {
@@ -443,8 +444,8 @@ internal sealed class EnvelopeVerifier(
             {
                 // The request's MACs may still be valid for other replicas. So keep the batch, without voting for it,
                 // in case a quorum commits it. Verifying the other requests would change nothing, but would take time
-                // for each copy of the proposal, because bad signatures are not cached. A correct peer that relays the
-                // proposal could be throttled for that time.
+                // for each copy of the proposal, because bad signatures are not cached. A correct peer that forwards
+                // the proposal could be throttled for that time.
                 isUnauthenticated = true;
                 proof = Proof.None;
                 reason = TryVerifyRequest(nested, ClientAccess.Open, proof, out request);

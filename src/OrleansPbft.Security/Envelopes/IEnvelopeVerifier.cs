@@ -13,7 +13,7 @@ internal interface IEnvelopeVerifier
 
     /// <summary>Verifies and decodes one envelope. Never throws.</summary>
     /// <param name="envelope">The envelope. It must not change afterwards, because the inputs refer to it.</param>
-    /// <param name="inputs">Gets what the envelope says, or nothing if it is refused.</param>
+    /// <param name="inputs">Receives the envelope's messages, or nothing if it is rejected.</param>
     /// <returns>Why it is refused, or <see cref="RejectReason.None"/>.</returns>
     RejectReason TryVerify(ReadOnlyMemory<byte> envelope, ICollection<Input> inputs);
 }

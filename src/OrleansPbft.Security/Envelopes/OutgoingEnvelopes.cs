@@ -7,8 +7,9 @@ namespace OrleansPbft.Security;
 /// <summary>Authenticates everything that a correct replica sends. One caller at a time.</summary>
 /// <remarks>
 /// Messages that are never shown to a third party need only a MAC, and are buffered until <see cref="Flush()"/>. The
-/// buffered messages for one receiver then leave in one envelope, an <see cref="OutgoingPack"/>. Each receiver gets all
-/// messages in the order in which they were sent. A receiver whose session key is unknown gets signatures instead.
+/// buffered messages for one receiver then leave in one envelope, an <see cref="OutgoingPack"/>. Each receiver is sent
+/// all messages in the order in which they were sent. Messages to a receiver whose session key is unknown are signed
+/// instead.
 /// </remarks>
 /// <param name="signer">Signs the envelopes.</param>
 /// <param name="cluster">How many replicas there are.</param>

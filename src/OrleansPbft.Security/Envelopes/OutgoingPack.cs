@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Security;
 
 /// <summary>
-/// Gathers messages for one receiver until they leave under one MAC. They are written as the body of a PACK, the
+/// Gathers messages for one receiver until they are sent under one MAC. They are written as the body of a PACK, the
 /// message kind that wraps several messages. Not thread-safe.
 /// </summary>
 internal sealed class OutgoingPack

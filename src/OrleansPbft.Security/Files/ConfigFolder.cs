@@ -1,6 +1,6 @@
 namespace OrleansPbft.Security;
 
-/// <summary>The names of the files in the folder that each member or client of a federation has.</summary>
+/// <summary>The names of the files in the folder of a federation's member or client.</summary>
 internal static class ConfigFolder
 {
     /// <summary>The cluster file, which is not secret.</summary>

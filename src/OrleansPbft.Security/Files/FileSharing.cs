@@ -1,10 +1,10 @@
 namespace OrleansPbft.Security;
 
-/// <summary>Repeats a file operation for about 2 s while Windows refuses it because the file is in use.</summary>
+/// <summary>Retries a file operation for about 2 s while Windows refuses it because the file is in use.</summary>
 /// <remarks>
 /// Windows cannot replace a file that is open, whatever its sharing mode (dotnet/runtime#79213), nor rename a directory
 /// with an open file. It also refuses to open a file during its renaming or deletion. Another silo, a console or a
-/// virus scanner causes these errors for a moment. Other systems do not have them, so nothing is repeated there.
+/// virus scanner causes these errors for a moment. On other systems these errors do not occur, and nothing is retried.
 /// </remarks>
 internal static class FileSharing
 {

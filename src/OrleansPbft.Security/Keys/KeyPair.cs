@@ -11,7 +11,7 @@ namespace OrleansPbft;
 /// <example>
 /// <code>
 /// using var key = KeyPair.Create();
-/// Console.WriteLine(key.PublicKey.Fingerprint);
+/// Console.WriteLine(key.ClientId);
 /// </code>
 /// </example>
 public sealed class KeyPair : IDisposable, ISigner
@@ -37,7 +37,7 @@ public sealed class KeyPair : IDisposable, ISigner
 
     PublicKey ISigner.PublicKey => PublicKey;
 
-    /// <summary>The id of the client that has this key.</summary>
+    /// <summary>The id of the client that uses this key.</summary>
     public ClientId ClientId => PublicKey.ClientId;
 
     /// <summary>The key's TLS certificate. It is made on first use, and is disposed of with the key pair.</summary>
@@ -49,8 +49,8 @@ public sealed class KeyPair : IDisposable, ISigner
     public static KeyPair Create() => new(ECDsa.Create(ECCurve.NamedCurves.nistP256));
 
     /// <summary>
-    /// Makes the key pair with a given secret. For simulations and test vectors only: whoever can guess the secret has
-    /// the key.
+    /// Creates the key pair with a given secret. For simulations and test vectors only: whoever can guess the secret
+    /// has the key.
     /// </summary>
     /// <exception cref="CryptographicException">The secret is 0, or not below the order of the curve.</exception>
     internal static KeyPair FromSecret(ReadOnlySpan<byte> secret)
@@ -85,7 +85,7 @@ public sealed class KeyPair : IDisposable, ISigner
         catch (Exception e) when (e is ArgumentException or PlatformNotSupportedException)
         {
             key.Dispose();
-            throw new CryptographicException("The text has no P-256 private key in PEM.", e);
+            throw new CryptographicException("The text contains no P-256 private key in PEM.", e);
         }
         catch (CryptographicException)
         {

@@ -66,7 +66,8 @@ internal sealed class Membership
     }
 
     /// <summary>
-    /// Says why these keys cannot be those of a cluster, as a sentence for the person who gave them. Null if they can.
+    /// Explains why these keys cannot be those of a cluster, as a sentence for the person who gave them. Null if they
+    /// can.
     /// </summary>
     public static string? FindProblem(ReadOnlySpan<PublicKey> replicas)
     {

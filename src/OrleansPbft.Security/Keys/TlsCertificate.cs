@@ -9,8 +9,8 @@ namespace OrleansPbft.Security;
 /// compares with the cluster's configuration.
 /// </summary>
 /// <remarks>
-/// Whoever has the key can make a new certificate, so dates would protect nothing. They are not checked, and a process
-/// makes its certificate when it needs one (ADR 0012).
+/// The key's holder can issue a new certificate, so validity dates would protect nothing. They are not checked, and a
+/// process creates its certificate when it needs one (ADR 0012).
 /// </remarks>
 internal static class TlsCertificate
 {
@@ -23,7 +23,7 @@ internal static class TlsCertificate
     private static readonly ConditionalWeakTable<X509Certificate2, object?> DisposedAtExit = CreateExitList();
 
     /// <summary>
-    /// Makes a certificate, with its private key. On Windows and macOS that writes a file, so prefer
+    /// Creates a certificate, with its private key. On Windows and macOS that writes a file, so prefer
     /// <see cref="KeyPair.Certificate"/>.
     /// </summary>
     public static X509Certificate2 Create(KeyPair keys) => Create(keys, DateTimeOffset.UnixEpoch, Never);
@@ -73,7 +73,7 @@ internal static class TlsCertificate
         }
     }
 
-    /// <summary>Says why a certificate does not prove the key <paramref name="pin"/>; null if it does.</summary>
+    /// <summary>Explains why a certificate does not prove the key <paramref name="pin"/>; null if it does.</summary>
     /// <param name="certificate">
     /// The certificate that the other side presented, or null. The TLS handshake has proved that the other side holds
     /// its private key.

@@ -9,7 +9,7 @@ namespace OrleansPbft.Security;
 /// <remarks>
 /// .NET builds the chain of the other side's certificate before it asks our callback, and by default it may use the
 /// network for that. A certificate that nobody has accepted yet must not cause requests or keep a thread waiting.
-/// <c>TlsPolicyTests</c> fails if other code makes such options.
+/// <c>TlsPolicyTests</c> fails if other code creates such options.
 /// </remarks>
 internal static class TlsPolicy
 {
@@ -54,7 +54,7 @@ internal static class TlsPolicy
         return options;
     }
 
-    /// <summary>Makes the options of a connection to a replica's port.</summary>
+    /// <summary>Creates the options of a connection to a replica's port.</summary>
     /// <param name="host">The server name to send, for proxies that route by it.</param>
     /// <param name="own">The certificate to show; null for none.</param>
     /// <param name="accepts">Decides whether to accept the server's certificate. No other validation applies.</param>
@@ -98,7 +98,7 @@ internal static class TlsPolicy
         options.AllowTlsResume = false;
     }
 
-    /// <summary>Makes an HTTP handler for a replica's port. The caller disposes it.</summary>
+    /// <summary>Creates an HTTP handler for a replica's port. The caller disposes it.</summary>
     /// <param name="options">A result of <see cref="CreateClientOptions"/>.</param>
     public static SocketsHttpHandler CreatePinnedHandler(
         SslClientAuthenticationOptions options,
@@ -112,7 +112,7 @@ internal static class TlsPolicy
             SslOptions = options,
         };
 
-    /// <summary>Makes an HTTP handler for a silo's HTTP API. The caller disposes it.</summary>
+    /// <summary>Creates an HTTP handler for a silo's HTTP API. The caller disposes it.</summary>
     /// <remarks>
     /// An https address is that of a reverse proxy. Its certificate needs the right name and an authority that the
     /// system trusts, and the reverse proxy must send the intermediate certificates itself.

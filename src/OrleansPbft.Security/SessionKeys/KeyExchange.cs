@@ -6,8 +6,8 @@ namespace OrleansPbft.Security;
 /// Announces this party's session key in signed SESSION-KEY messages, and accepts those of others. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>The exchange repairs itself. A party that lacks a peer's key, or gets a MAC under an unknown key, announces
-/// its own key and asks for the peer's key. Such announcements are rate-limited.</para>
+/// <para>The exchange repairs itself. A party that lacks a peer's key, or receives a MAC under an unknown key,
+/// announces its own key and asks for the peer's key. Such announcements are rate-limited.</para>
 /// <para>A key's generation is taken from the wall clock. Only a higher generation replaces a sender's key, so
 /// replaying an old announcement cannot displace the current key. A party that restarts with an earlier clock announces
 /// too low a generation. The peer then sends back the party's newest signed announcement, and the party makes a key

@@ -146,7 +146,7 @@ internal sealed class SessionKeyRing : IDisposable
     }
 
     /// <summary>
-    /// Makes a key whose generation is the wall-clock time in microseconds, but higher than <paramref name="above"/>.
+    /// Creates a key whose generation is the wall-clock time in microseconds, but higher than <paramref name="above"/>.
     /// Using the time lets generations grow across restarts without being stored.
     /// </summary>
     private OwnSessionKey Generate(long above)

@@ -3,7 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Makes and checks the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
+/// <summary>Computes and verifies the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
 /// <remarks>
 /// Each side has a short-lived Diffie-Hellman key, its <em>session key</em>, which <see cref="KeyExchange"/> announces.
 /// That key is unrelated to a client's sessions. A number that grows with each new key, the <em>generation</em>,
@@ -70,7 +70,7 @@ internal sealed class SessionKeys : IDisposable
 
     private long Now => _time.GetTimestamp();
 
-    /// <summary>Makes the session keys of a replica.</summary>
+    /// <summary>Creates the session keys of a replica.</summary>
     /// <param name="keyPair">
     /// The replica's own keys, which sign the announcements. They are not disposed with this.
     /// </param>
@@ -86,7 +86,7 @@ internal sealed class SessionKeys : IDisposable
         TimeProvider? time = null
     ) => new(cluster, replicas, SessionParty.Of(self), keyPair, options, time);
 
-    /// <summary>Makes the session keys of a client.</summary>
+    /// <summary>Creates the session keys of a client.</summary>
     /// <inheritdoc cref="OfReplica"/>
     public static SessionKeys OfClient(
         ClusterId cluster,

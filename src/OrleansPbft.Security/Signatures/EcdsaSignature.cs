@@ -4,7 +4,7 @@ using System.Security.Cryptography;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Verifies P-256 signatures of 64 bytes, r ‖ s, with the same answer on every system.</summary>
+/// <summary>Verifies P-256 signatures of 64 bytes, r ‖ s, with the same result on every operating system.</summary>
 internal static class EcdsaSignature
 {
     private const int NumberBytes = 32;

@@ -17,7 +17,7 @@ internal sealed class SignatureCache
 
     private readonly GenerationalMap<Digest, Entry>[] _stripes = new GenerationalMap<Digest, Entry>[1 << StripesLog2];
 
-    /// <summary>Makes a cache for <paramref name="capacity"/> signatures.</summary>
+    /// <summary>Creates a cache for <paramref name="capacity"/> signatures.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The capacity is below 32.</exception>
     public SignatureCache(int capacity = DefaultCapacity)
     {

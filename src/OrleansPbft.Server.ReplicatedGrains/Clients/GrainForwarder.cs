@@ -55,7 +55,7 @@ internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCa
 
     protected override object Invoke(MethodInfo? targetMethod, object?[]? args) =>
         throw new NotSupportedException(
-            $"{targetMethod!.Name} of {_path} is no method of a replicated grain's interface, so Orleans cannot call it."
+            $"{targetMethod!.Name} of {_path} is not a method of a replicated grain's interface, so Orleans cannot call it."
         );
 
     /// <summary>Has Orleans make forwarders for the classes of replicated grains.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Knows with which key each active silo signs its calls of replicated grains. Thread-safe.</summary>
+/// <summary>Tracks the key with which each active silo signs its calls to replicated grains. Thread-safe.</summary>
 /// <param name="epochs">Null on a silo without a replica.</param>
 /// <param name="application">Null if this silo signs with a key of its own.</param>
 internal sealed class SiloKeyDirectory(

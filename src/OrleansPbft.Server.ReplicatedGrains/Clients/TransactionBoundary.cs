@@ -17,7 +17,7 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
         if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context))
             return context.Invoke();
         throw new NotSupportedException(
-            $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not take it back. The call was not sent. "
+            $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not undo the call. The call was not sent. "
                 + "Call it outside of the transaction, or make the calling grain a replicated one too: all calls that it makes are one transaction."
         );
     }

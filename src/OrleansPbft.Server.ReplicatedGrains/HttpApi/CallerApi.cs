@@ -5,13 +5,13 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Whom grains see as the caller of an HTTP request.</summary>
+/// <summary>The identity that grains see as the caller of an HTTP request.</summary>
 /// <param name="Client">The id of the key with which the silo signs.</param>
 /// <param name="Named">The name and the roles of the user, or else of that key; null if the key has no name.</param>
 /// <param name="Consents">
 /// For the unnamed key of a local cluster, its <see cref="KeyConsent"/> to the name silo in each domain; otherwise null.
 /// That key may exist only in memory. Other silos have a key file, and their token must not be enough to give the key to
-/// a rival. Only the operator gets them.
+/// a rival. Only the operator receives the consents.
 /// </param>
 internal sealed record CallerDocument(string Client, ClientInfo? Named, Dictionary<string, string>? Consents);
 
@@ -20,7 +20,7 @@ internal sealed record CallerDocument(string Client, ClientInfo? Named, Dictiona
 /// <param name="OnlyFor">Who may call the method, if this caller may not; otherwise null.</param>
 internal sealed record MethodDocument(MethodContract Method, JsonElement[] Examples, string? OnlyFor);
 
-/// <summary>Tells a <see cref="GrainCaller"/> its name and its roles, and which methods those let it call.</summary>
+/// <summary>Returns the name and roles of a <see cref="GrainCaller"/>, and the methods that it may call.</summary>
 internal static class CallerApi
 {
     public static void MapCallerApi(this RouteGroupBuilder grains)

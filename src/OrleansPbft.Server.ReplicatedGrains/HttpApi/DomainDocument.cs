@@ -3,10 +3,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.Server;
 
 /// <summary>A domain with its role authority.</summary>
-/// <param name="Name">What follows the @ in the domain's names; null for an authority that may give any name.</param>
+/// <param name="Name">What follows the @ in the domain's names; null for an authority that may assign any name.</param>
 /// <param name="Member">The member to which the domain belongs; null if it has none.</param>
 /// <param name="Keys">The client ids of the authority.</param>
-/// <param name="Roles">The roles that the authority may give; null for all.</param>
+/// <param name="Roles">The roles that the authority may assign; null for all.</param>
 internal sealed record DomainDocument(string? Name, string? Member, string[] Keys, string[]? Roles)
 {
     public static DomainDocument[] AllOf(RoleAuthorityList authority) =>

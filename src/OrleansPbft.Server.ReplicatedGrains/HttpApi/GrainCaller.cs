@@ -12,7 +12,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// On whose behalf an HTTP request calls and reads grains: the user that <see cref="Header"/> names, or else the silo's
-/// key. A route with a parameter of this type takes a user, and counts for the <see cref="OperationLimiter"/>.
+/// key. A route with a parameter of this type accepts a user, and is subject to the <see cref="OperationLimiter"/>.
 /// </summary>
 /// <remarks>The silo only claims the user. The replicas check that claim against the <see cref="UserGrant"/> of its key.</remarks>
 internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpointParameterMetadataProvider

@@ -39,7 +39,7 @@ internal static class GrainHistoryApi
         GrainCaller caller,
         string grain,
         [Description("The grain's key.")] string key,
-        [Description("This is next of the previous page.")] long? after,
+        [Description("Pass the 'next' value of the previous page.")] long? after,
         [Description("The most entries to list: 1 to 100.")] int limit = HistoryQuery.DefaultLimit,
         [Description("true: read towards the newer entries.")] bool oldestFirst = false
     ) =>

@@ -17,7 +17,7 @@ internal static class GrainsApi
     private static readonly HttpInput CallId = new(
         InputGuard.IdHeader,
         typeof(string),
-        "The call's id. Repeated before the id expires, it gets the first result or failure.",
+        "The call's id. A retry before the id expires returns the first result or failure.",
         IsHeader: true
     );
 
@@ -36,7 +36,7 @@ internal static class GrainsApi
             .Produces<OperationAnswer>()
             .ProducesOrderingProblems()
             .WithSummary(
-                "Calls a replicated grain. With an id, the call can be repeated before the id expires, and gets the first result or failure."
+                "Calls a replicated grain. With an id, the call can be repeated before the id expires, and then returns the first result or failure."
             );
         ReceiptFilter
             .AddTo(calls.MapPost("/{grain}/{method}", CallByNameAsync))
@@ -65,7 +65,7 @@ internal static class GrainsApi
             )
             .Produces<ClientInfo[]>()
             .WithSummary(
-                "The named clients after an id, as this silo's replica has them. An empty page ends the list."
+                "The named clients after an id, as this silo's replica stores them. An empty page ends the list."
             );
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");

@@ -149,7 +149,7 @@ internal sealed class OutboxWorker(
         TimeSpan.FromSeconds(Math.Min(1 << Math.Min(attempts - 1, 10), MaxBackoff.TotalSeconds));
 
     /// <summary>
-    /// True if the cluster will never take an answer, because the replicas cannot read it or it does not fit in a
+    /// True if the cluster will never accept an answer, because the replicas cannot read it or it does not fit in a
     /// request. Slow replicas can fail to agree on a sound answer, so that failure must repeat first.
     /// </summary>
     private static bool IsPermanent(Exception failure, int disagreements) =>
@@ -295,7 +295,7 @@ internal sealed class OutboxWorker(
         }
     }
 
-    /// <summary>Submits an answer. If the cluster cannot take it, submits only how the handler has ended.</summary>
+    /// <summary>Submits an answer. If the cluster cannot accept it, submits only how the handler has ended.</summary>
     /// <returns>What the cluster has taken; null if the request was no longer waiting.</returns>
     private async Task<MemberAnswer?> SubmitOrSubstituteAsync(
         Guid id,

@@ -16,7 +16,7 @@ internal static class SingleFileBundle
     /// <summary>The executable has this marker, directly after the offset of the list of bundled files.</summary>
     private static readonly byte[] Marker = SHA256.HashData(".net core bundle\n"u8);
 
-    /// <returns>The file's content; null if the executable is no bundle, or lacks the file.</returns>
+    /// <returns>The file's content; null if the executable is not a bundle, or lacks the file.</returns>
     /// <exception cref="InvalidDataException">The bundle has an unknown format.</exception>
     public static byte[]? Read(string executable, string name)
     {
@@ -54,7 +54,7 @@ internal static class SingleFileBundle
         return null;
     }
 
-    /// <returns>The offset of the list of bundled files; 0 if the executable is no bundle.</returns>
+    /// <returns>The offset of the list of bundled files; 0 if the executable is not a bundle.</returns>
     private static long FindManifest(FileStream file)
     {
         var block = new byte[64 << 10];

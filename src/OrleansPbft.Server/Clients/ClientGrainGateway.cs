@@ -6,7 +6,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Gives each connection to the client port a <see cref="ClientGrain"/>, which relays its requests. Used when all
+/// Gives each connection to the client port a <see cref="ClientGrain"/>, which forwards its requests. Used when all
 /// replicas are in one Orleans cluster.
 /// </summary>
 internal sealed record ClientGrainGateway(
@@ -23,7 +23,7 @@ internal sealed record ClientGrainGateway(
     public override IClientLink Attach(IReplyReceiver replies) => new RelayedConnection(this, replies);
 }
 
-/// <summary>The limits that all relayed connections of a silo share. Thread-safe.</summary>
+/// <summary>The limits shared by all of a silo's connections that use client grains. Thread-safe.</summary>
 internal sealed class RelayLimits
 {
     /// <summary>How many bytes of requests may wait in the queues of the client grains, which Orleans does not limit.</summary>
@@ -85,13 +85,13 @@ internal sealed class RelayedConnection(ClientGrainGateway gateway, IReplyReceiv
         if (!gateway.Membership.Cluster.Contains(from))
             return;
 
-        // Orleans sees no pending call while a relayed request waits, so it may deactivate the grain before the replies
+        // Orleans sees no pending call while a forwarded request waits, and may deactivate the grain before the replies
         // arrive. A reply that the mailbox refuses goes straight to the socket, whose queue is bounded too.
         if (_mailbox?.TryWrite(new(socket, from, envelope.Bytes)) != true)
             socket.Send(from, envelope.Bytes);
     }
 
-    /// <summary>Begins the span of relaying a request. If the client records no trace, this span is the root.</summary>
+    /// <summary>Starts the span of a forwarded request. If the client records no trace, it is the root span.</summary>
     /// <param name="request">Null for a copy of the last request, which is for another replica.</param>
     /// <param name="trace">The context that came with the request. It becomes the context to pass on.</param>
     private Activity? BeginSpan(Request? request, ref ActivityContext trace)

@@ -21,16 +21,33 @@ internal sealed class ClientGrainProxy(
     /// </summary>
     public bool WrapsCallFailures { get; init; }
 
+    public ClientId Id =>
+        siloKey?.ClientId ?? throw new InvalidOperationException("The client grain signs with a key of its own.");
+
+    /// <summary>Describes the cluster's current epoch; null for the silo's own sessions, which need no description.</summary>
+    public Func<ClusterInfo>? Describe { get; init; }
+
+    public ClusterInfo? Cluster => Describe?.Invoke();
+
+    public IPbftClient Signer => this;
+
     SkippedMembers IPbftClient.Skipped => skipped;
 
     /// <summary>Gets a client grain that nobody else uses.</summary>
     public static IClientGrain NewGrain(IGrainFactory grains, string name) =>
         grains.GetGrain<IClientGrain>($"{name}-{Guid.NewGuid():N}");
 
-    public IPbftClient For(string service) =>
-        new ClientGrainProxy(grain, skipped, siloKey, service, stopped) { WrapsCallFailures = WrapsCallFailures };
+    public IPbftClient For(string service)
+    {
+        _ = Cluster?.IndexOfService(service); // throws if the cluster lacks the service
+        return new ClientGrainProxy(grain, skipped, siloKey, service, stopped)
+        {
+            WrapsCallFailures = WrapsCallFailures,
+            Describe = Describe,
+        };
+    }
 
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) =>
@@ -39,7 +56,7 @@ internal sealed class ClientGrainProxy(
             MakeCall(operations, cancellationToken)
         );
 
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) =>

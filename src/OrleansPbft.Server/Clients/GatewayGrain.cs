@@ -8,7 +8,7 @@ using OrleansPbft.Gateway;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Relays requests and replies for Orleans clients and for silos without a replica. The grain has no state: the replies
+/// Forwards requests and replies for Orleans clients and silos without a replica. The grain is stateless: the replies
 /// wait in its silo's <see cref="GatewayMailboxes"/>.
 /// </summary>
 [StatelessWorker]

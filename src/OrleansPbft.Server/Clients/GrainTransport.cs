@@ -4,7 +4,8 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Sends the requests of one client grain to the replica grains, and their replies to that grain's mailbox.</summary>
+/// <summary>The transport of a PBFT client that runs inside a <see cref="ClientGrain"/>.</summary>
+/// <remarks>A reply passes through the router, then the grain's mailbox, and then reaches the client.</remarks>
 /// <param name="stopped">
 /// Closes the transport when the silo's replicas have stopped. Otherwise Orleans would wait for the time-outs of all
 /// pending calls before it stops.
@@ -25,6 +26,7 @@ internal sealed class GrainTransport(
 
     public string? Problem => stopped.IsCancellationRequested ? Stopping : null;
 
+    /// <summary>Outbound: delivers the client's request to the replica grains.</summary>
     public bool Send(ReplicaSet to, ReadOnlyMemory<byte> envelope, ActivityContext trace)
     {
         if (_receiver is not null && !replies.TryRegisterRequest(envelope, this))
@@ -43,8 +45,10 @@ internal sealed class GrainTransport(
         return new Attachment(this, stopped.Register(_receiver.OnClosed));
     }
 
+    /// <summary>Inbound, step 1: the router calls this on any thread, to queue a reply for the grain.</summary>
     void IReplySink.Send(ReplicaId from, in Envelope envelope) => mailbox.TryWrite(new(this, from, envelope.Bytes));
 
+    /// <summary>Inbound, step 2: the grain calls this in its own turn, to pass the reply to the client.</summary>
     void IReplyReceiver.Send(ReplicaId from, ReadOnlyMemory<byte> envelope) => _receiver?.OnEnvelope(envelope);
 
     private void Detach()

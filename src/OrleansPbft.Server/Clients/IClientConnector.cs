@@ -27,7 +27,7 @@ internal interface IClientConnector
     IPbftClient OpenSession(string name, KeyPair? key = null);
 }
 
-/// <summary>A reply in the mailbox of a client grain. Nobody has verified it yet.</summary>
+/// <summary>A reply in the mailbox of a client grain. The reply has not been verified yet.</summary>
 /// <param name="Receiver">The session or connection that the reply is for.</param>
 internal readonly record struct ArrivedReply(IReplyReceiver Receiver, ReplicaId From, ReadOnlyMemory<byte> Envelope);
 

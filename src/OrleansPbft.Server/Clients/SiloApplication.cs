@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Says that this silo belongs to an application whose silos all sign their calls with one key.</summary>
+/// <summary>Marks this silo as part of an application whose silos all sign their calls with one key.</summary>
 internal sealed record SiloApplication(ClusterTarget Client) : IGrainPropertiesProvider
 {
     /// <summary>The grain property with which a silo publishes the id of that key in Orleans' manifest.</summary>

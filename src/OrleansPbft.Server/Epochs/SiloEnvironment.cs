@@ -111,7 +111,7 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
             && Epochs.Newest.Current.Find(_folder.Member) is null
         )
             throw new CannotJoinException(
-                $"{_folder.Member} is no member yet. In an Orleans cluster, start this silo after the proposal that adds it has taken effect."
+                $"{_folder.Member} is not a member yet. In an Orleans cluster, start this silo after the proposal that adds it has taken effect."
             );
         ViewChangeRehearsal.Run();
         return Task.CompletedTask;
@@ -255,7 +255,9 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
             var state =
                 backup.Id == _folder.File.Start
                     ? backup.CopyTo(storage)
-                    : throw new InvalidDataException("It is not the state that the founding document names.");
+                    : throw new InvalidDataException(
+                        "The file does not contain the state that the founding document names."
+                    );
             return Application.FindLosses(state) is [_, ..] losses
                 ? throw new JournalMismatchException(
                     $"This build would lose some of the recovered state:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}"

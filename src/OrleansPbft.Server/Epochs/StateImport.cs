@@ -11,7 +11,7 @@ namespace OrleansPbft.Server;
 /// machine. Only a few thousand lines are in memory at a time.
 /// </summary>
 /// <param name="empty">The new cluster's state before the import.</param>
-/// <param name="onProgress">Gets the share of the work that is done, from 0 to 1.</param>
+/// <param name="onProgress">Receives the fraction of the work that is done, from 0 to 1.</param>
 internal sealed class StateImport(ReplicatedState empty, IServiceProvider services, Action<double> onProgress)
 {
     private const int CheckpointBytes = 4 << 20;
@@ -38,7 +38,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// <summary>After <see cref="Run"/>, the keys that the lines list, and that the new cluster does not.</summary>
     public EarlierKey[] EarlierKeys { get; private set; } = [];
 
-    /// <param name="allowsDefaults">True to accept values that lack members, which then get their defaults.</param>
+    /// <param name="allowsDefaults">True to accept values with missing fields, which are set to their defaults.</param>
     /// <returns>The imported state, and the lines of a report for the operator.</returns>
     /// <exception cref="InvalidDataException">
     /// A line cannot be imported, members are missing, a removal is not allowed, or the state reaches the cluster's size limit (<c>MaxStateMiB</c>).
@@ -89,7 +89,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         var missing = _grains?.DescribeMissing() ?? [];
         if (missing.Length > 0 && !allowsDefaults)
             throw new InvalidDataException(
-                $"The lines lack members of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
+                $"The lines lack fields of the grains' classes. Add them, or pass --allow-defaults if their defaults are right.\n{string.Join('\n', missing)}"
             );
         Removals = _grains?.FindRemovals() ?? [];
         if (Removals is not [] && !AllowsRemovals)
@@ -114,11 +114,11 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 $"It has read {Count(lines, "line")}, with {Count(_grains?.Grains ?? 0, "grain")}, and the names and roles of {Count(_grains?.Clients ?? 0, "client")}.",
                 .. (_grains?.UnapprovedRoles ?? [])
                     .Select(static lacking =>
-                        $"The domain {lacking.Domain} lacks the role {lacking.Role}, so that role no longer counts for its names. To keep it, add it to --role-authority."
+                        $"The domain {lacking.Domain} lacks the role {lacking.Role}, so that role no longer applies to its names. To keep it, add it to --role-authority."
                     )
                     .Order(StringComparer.Ordinal),
                 .. inheritance,
-                .. missing.Select(static member => $"{member} It gets its default."),
+                .. missing.Select(static member => $"{member} It is set to its default."),
                 .. Removals.Select(static removal => $"The removal {removal}"),
                 .. skipped == 0
                     ? Array.Empty<string>()
@@ -244,7 +244,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         const long MaxVersion = (1L << 52) - 1;
         if (line.Entry.Version > MaxVersion)
             throw new InvalidDataException(
-                $"Its version is {line.Entry.Version}, and {MaxVersion} is the most. Leave the version out."
+                $"Its version is {line.Entry.Version}, and the maximum is {MaxVersion}. Leave the version out."
             );
         if (table.Store.State.Apply(line.Entry) is not null)
             throw new InvalidDataException(

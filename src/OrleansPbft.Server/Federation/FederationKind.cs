@@ -5,7 +5,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The kind of a federation. Each of its silos is an Orleans cluster of its own, so no grain call reaches a peer.
+/// The cluster kind for a federation. Each silo is its own Orleans cluster, so no grain call reaches a peer.
 /// </summary>
 internal sealed record FederationKind(string Method, ReplicaFolder Folder) : ClusterKind(Method, Folder)
 {

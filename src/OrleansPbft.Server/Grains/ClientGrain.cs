@@ -8,9 +8,9 @@ namespace OrleansPbft.Server;
 /// <summary>Sends requests to the replica grains, and collects their replies.</summary>
 /// <remarks>
 /// <para>For the HTTP API and for other grains, this grain is the PBFT client. It signs each request, and returns a
-/// result when f + 1 replicas agree on it. <see cref="Core.ClientSession"/> has the rules for counting and
+/// result when f + 1 replicas agree on it. <see cref="Core.ClientSession"/> implements the rules for counting and
 /// retransmitting.</para>
-/// <para>For an outside client such as the console, it relays the requests of one connection and passes the replies on.
+/// <para>For an outside client such as the console, it forwards one connection's requests, and the replies to them.
 /// That client counts the replies itself, because otherwise one faulty silo could deceive it.</para>
 /// <para>A request is identified by a session and a number within that session. Each activation opens sessions of its
 /// own, so a second activation never reuses a request's id.</para>
@@ -44,14 +44,14 @@ internal sealed class ClientGrain(IClientConnector cluster) : Grain, IClientGrai
         return Task.CompletedTask;
     }
 
-    public async Task<InProcess<BundleOutcome>> Submit(InProcess<ClientCall> call)
+    public async Task<InProcess<BundleAnswer>> Submit(InProcess<ClientCall> call)
     {
         var client = ClientFor(call.Value);
         using var caller = Spans.Adopt(call.Value.Trace);
         return new(await client.SubmitAsync(call.Value.Operations, call.Value.Cancellation));
     }
 
-    public async Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call)
+    public async Task<InProcess<BundleAnswer>> Query(InProcess<ClientCall> call)
     {
         var client = ClientFor(call.Value);
         using var caller = Spans.Adopt(call.Value.Trace);

@@ -24,7 +24,7 @@ internal interface IClientGrain : IGrainWithStringKey
     /// </exception>
     /// <exception cref="ArgumentException">There are no operations, too many, or they are too long.</exception>
     [Alias("Submit")]
-    Task<InProcess<BundleOutcome>> Submit(InProcess<ClientCall> call);
+    Task<InProcess<BundleAnswer>> Submit(InProcess<ClientCall> call);
 
     /// <summary>
     /// Executes read-only operations, which all see the same state of the service. They go through the three phases
@@ -32,7 +32,7 @@ internal interface IClientGrain : IGrainWithStringKey
     /// </summary>
     /// <inheritdoc cref="Submit"/>
     [Alias("Query")]
-    Task<InProcess<BundleOutcome>> Query(InProcess<ClientCall> call);
+    Task<InProcess<BundleAnswer>> Query(InProcess<ClientCall> call);
 
     /// <summary>
     /// Sends a long poll, and completes when the read is answered or after 10 s at most. The call must have exactly one
@@ -42,7 +42,7 @@ internal interface IClientGrain : IGrainWithStringKey
     Task Wait(InProcess<ClientCall> call);
 
     /// <summary>Gets the text of the <see cref="Receipt"/> for a ledger index. The call has no operations.</summary>
-    /// <exception cref="PbftException">There is no receipt; the type says why.</exception>
+    /// <exception cref="PbftException">There is no receipt. The exception's subclass gives the reason.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     [Alias("GetReceipt")]
     Task<string> GetReceipt(InProcess<ClientCall> call, long ledgerIndex);
@@ -57,7 +57,7 @@ internal interface IClientGrain : IGrainWithStringKey
     Task Close();
 }
 
-/// <summary>What a caller asks of a client grain.</summary>
+/// <summary>The operations that a caller submits to a client grain.</summary>
 /// <param name="Service">
 /// The name of the replicated service that executes the operations, such as KeyValueStore; null for the first service
 /// in the cluster's configuration.

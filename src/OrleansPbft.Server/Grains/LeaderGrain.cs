@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// While its replica is the primary, queues the clients' requests, orders them into batches, and broadcasts each batch
-/// as a PRE-PREPARE. <see cref="Leader"/> has the rules for batching.
+/// as a PRE-PREPARE. <see cref="Leader"/> implements the batching.
 /// </summary>
 /// <remarks>
 /// The grain has neither a signing key nor a journal, and may lose its state at any time. Its replica signs only a

@@ -9,7 +9,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// One replica: it keeps the state of its view and the message log, votes on the primary's proposals, executes the
-/// committed batches and replies to the clients. <see cref="Core.Agreement"/> has the rules of the three phases.
+/// committed batches and replies to the clients. <see cref="Core.Agreement"/> implements the three phases.
 /// </summary>
 /// <remarks>
 /// <para><see cref="Deliver"/> puts messages into a bounded inbox, and <see cref="RunAsync"/> works through

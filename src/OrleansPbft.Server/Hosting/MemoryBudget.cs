@@ -30,7 +30,7 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
     // configuration.
     private const int Tables = 6;
 
-    // Estimates of what .NET, Kestrel and OpenSSL take.
+    // Estimates of the memory that .NET, Kestrel and OpenSSL use.
     private const long ConnectionHeapBytes = 64 * KiB;
     private const long TlsConnectionBytes = 64 * KiB;
     private const long RuntimeBytes = 160 * MiB;
@@ -109,15 +109,15 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
 
     /// <summary>
     /// The state changes of all checkpoints that the message log can span. RocksDB holds them three times at worst: in
-    /// a write batch, in a memtable, and in the next memtable as the history of changes, which is kept so that lagging
+    /// a write batch, in a memtable, and in the next memtable as retained change sets, which are kept so that lagging
     /// peers can catch up.
     /// </summary>
     private long UnsavedBytes =>
         2L * protocol.LogWindow / protocol.CheckpointInterval * protocol.MaxChangedWeightInBatch;
 
     /// <summary>
-    /// The heap for changed rows. An executing replica holds each change as a row and, briefly, in the history of
-    /// changes. A replica in a state transfer instead downloads one checkpoint's changed rows from each peer, into a
+    /// The heap for changed rows. An executing replica holds each change as a row and, briefly, in a retained
+    /// change set. A replica in a state transfer instead downloads one checkpoint's changed rows from each peer, into a
     /// buffer that grows by doubling.
     /// </summary>
     private long Changes =>

@@ -9,7 +9,7 @@ namespace OrleansPbft;
 /// endpoint to which a <see cref="PbftClient"/> or the console <c>pbft</c> connects.
 /// </summary>
 /// <remarks>
-/// These endpoints get their own web server and addresses. So they do not affect the application's endpoints, and the
+/// These endpoints run on their own web server and addresses. They do not affect the application's endpoints, and the
 /// application's middleware cannot weaken their access checks.
 /// </remarks>
 public static class PbftEndpoints
@@ -29,13 +29,13 @@ public static class PbftEndpoints
     /// <param name="builder">The builder of a silo that has replicas.</param>
     /// <param name="urls">
     /// The HTTP addresses to listen at, separated by ';'. The default is the address in the folder that was passed to
-    /// <c>AddPbftReplica</c> or <c>AddPbftFederationMember</c>, if any, and otherwise http://127.0.0.1:5080.
+    /// <c>AddPbftOrleansClusterMember</c> or <c>AddPbftFederationMember</c>, if any, and otherwise http://127.0.0.1:5080.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <example>
     /// <code>
-    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints());
+    /// builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints());
     /// </code>
     /// </example>
     public static ISiloBuilder AddPbftEndpoints(this ISiloBuilder builder, string? urls = null)

@@ -19,18 +19,26 @@ public static class PbftHost
     /// <param name="configure">
     /// Configures the silo further, for example to register the services that grains inject.
     /// </param>
+    /// <param name="localDefaults">
+    /// Sets the defaults of a local cluster, which appsettings.json, the environment and the command line override. It
+    /// is not called with <c>--config</c>, because the members have agreed on their options in the cluster file.
+    /// </param>
     /// <returns>
     /// The process's exit code: 0 if the silo was stopped on request, 1 if it could not run or its replica has halted,
     /// 2 if the configuration is invalid, and 3 if the cluster has been upgraded to another build of the application.
     /// </returns>
     /// <example>A complete Program.cs: <code>return OrleansPbft.PbftHost.Run(args);</code></example>
-    public static int Run(string[] args, Action<ISiloBuilder>? configure = null)
+    public static int Run(
+        string[] args,
+        Action<ISiloBuilder>? configure = null,
+        Action<PbftOptions>? localDefaults = null
+    )
     {
         StandardStreams.UseUnicode();
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.
         Console.SetOut(new TerminalWriter(Console.Out) { IsByLine = true });
         return SiloRunner
-            .RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error))
+            .RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error), localDefaults)
             .GetAwaiter()
             .GetResult();
     }

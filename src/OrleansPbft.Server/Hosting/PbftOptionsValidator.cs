@@ -40,8 +40,9 @@ internal sealed class PbftOptionsValidator(AddedServices services, IServiceProvi
             !chosen.Contains(ILedger.ServiceName),
             $"No service may have the ledger's name, {ILedger.ServiceName}."
         );
+        problems.AddRange(RoleAuthorityOptions.FindProblems(options.RoleAuthorities));
         if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
-            problems.Add($"RoleAuthority must be client ids with commas, or domains with semicolons. {wrongId}");
+            problems.Add(RoleAuthorityOptions.Malformed + wrongId);
         Require(
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."

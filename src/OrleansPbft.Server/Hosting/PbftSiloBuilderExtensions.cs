@@ -50,7 +50,7 @@ public static class PbftSiloBuilderExtensions
     /// <example>
     /// <code>
     /// var builder = Host.CreateApplicationBuilder(args);
-    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftLocalCluster(pbft => pbft.JournalDirectory = "data"));
+    /// builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftLocalCluster(pbft => pbft.JournalDirectory = "data"));
     /// await builder.Build().RunAsync();
     /// </code>
     /// </example>
@@ -100,12 +100,12 @@ public static class PbftSiloBuilderExtensions
     /// <example>
     /// <code>
     /// builder.UseOrleans(silo =>
-    ///     silo.UseMembershipFile("silos.json", "bank", siloPort: 11111, gatewayPort: 30000)
-    ///         .AddPbftReplica("cluster/replica-0")
+    ///     silo.UseFileClustering("silos.json", "bank", siloPort: 11111, gatewayPort: 30000)
+    ///         .AddPbftOrleansClusterMember("cluster/replica-0")
     ///         .UseReplicaTls());
     /// </code>
     /// </example>
-    public static ISiloBuilder AddPbftReplica(
+    public static ISiloBuilder AddPbftOrleansClusterMember(
         this ISiloBuilder builder,
         string folder,
         Action<PbftOptions>? configure = null
@@ -117,7 +117,7 @@ public static class PbftSiloBuilderExtensions
     /// specifies, also call <c>AddPbftEndpoints</c>.
     /// </summary>
     /// <param name="builder">
-    /// The silo's builder. The silo must be alone in its Orleans cluster, as with <c>UseOneProcess</c>.
+    /// The silo's builder. The silo must be alone in its Orleans cluster, as with <c>UseSingleSiloClustering</c>.
     /// </param>
     /// <param name="folder">
     /// The path of the member's folder. <c>pbft keys init</c> creates a folder for each organisation.
@@ -134,7 +134,7 @@ public static class PbftSiloBuilderExtensions
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
     /// <example>
     /// <code>
-    /// builder.UseOrleans(silo => silo.UseOneProcess().AddPbftFederationMember("cluster/replica-0"));
+    /// builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftFederationMember("cluster/replica-0"));
     /// </code>
     /// </example>
     public static ISiloBuilder AddPbftFederationMember(
@@ -151,15 +151,17 @@ public static class PbftSiloBuilderExtensions
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
     /// <exception cref="InvalidOperationException">
-    /// Neither <see cref="AddPbftReplica"/> nor <c>AddPbftClient</c> was called before.
+    /// Neither <see cref="AddPbftOrleansClusterMember"/> nor <c>AddPbftClient</c> was called before.
     /// </exception>
     public static ISiloBuilder UseReplicaTls(this ISiloBuilder builder)
     {
-        if (builder.FindRegistered<ClusterKind>() is { Method: nameof(AddPbftReplica), Folder: { } folder })
+        if (
+            builder.FindRegistered<ClusterKind>() is { Method: nameof(AddPbftOrleansClusterMember), Folder: { } folder }
+        )
             return builder.UseReplicaTls(folder, folder.PathOf(ConfigFolder.Cluster));
         if (!builder.IsClient())
             throw new InvalidOperationException(
-                "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftReplica(folder) before it. "
+                "UseReplicaTls secures the silos of an Orleans cluster. Call AddPbftOrleansClusterMember(folder) before it. "
                     + "On a silo without a replica, call AddPbftClient before it."
             );
 
@@ -178,12 +180,12 @@ public static class PbftSiloBuilderExtensions
     /// the operating system chooses, so any number of such processes can run side by side.
     /// </summary>
     /// <remarks>
-    /// Orleans always opens a silo port, and trusts whoever connects. So this method has every incoming connection
-    /// closed unread. There is no gateway for Orleans clients. To keep an idle silo quiet, Orleans does not watch for
+    /// Orleans always opens a silo port, and trusts whoever connects. This method therefore closes each incoming
+    /// connection unread. There is no gateway for Orleans clients. To save idle CPU, Orleans does not watch for
     /// stalls of the thread pool, and samples the processor's load only if load shedding is enabled.
     /// </remarks>
     /// <returns>The same builder, for chaining.</returns>
-    public static ISiloBuilder UseOneProcess(this ISiloBuilder builder) =>
+    public static ISiloBuilder UseSingleSiloClustering(this ISiloBuilder builder) =>
         builder
             .FilterOrleansLogs()
             .UseLocalhostClustering()
@@ -228,7 +230,7 @@ public static class PbftSiloBuilderExtensions
     /// <param name="gatewayPort">The loopback port for Orleans clients; 0 for no gateway.</param>
     /// <returns>The same builder, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="builder"/> is null.</exception>
-    public static ISiloBuilder UseMembershipFile(
+    public static ISiloBuilder UseFileClustering(
         this ISiloBuilder builder,
         string path,
         string clusterId,
@@ -267,7 +269,7 @@ public static class PbftSiloBuilderExtensions
             ]);
         }
 
-        builder.Choose(new(nameof(AddPbftReplica), folder));
+        builder.Choose(new(nameof(AddPbftOrleansClusterMember), folder));
         builder.Services.AddSingleton<IGrainPropertiesProvider, ReplicaSilos.Announcement>();
         // A closed silo connection makes PrimaryMonitor check whether the primary is still alive. PostConfigure places
         // this middleware inside any TLS middleware, so that an unauthenticated connection cannot trigger that check.
@@ -331,7 +333,12 @@ public static class PbftSiloBuilderExtensions
             ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
             provider.GetRequiredService<SkippedMembers>(),
             provider.GetService<SiloApplication>()?.Client.Key ?? provider.GetRequiredService<CallerKey>().Keys
-        ));
+        )
+        {
+            Describe = () =>
+                provider.GetService<CurrentEpoch>()?.Cluster.Info
+                ?? provider.GetRequiredService<EpochFollower>().Cluster,
+        });
     }
 
     /// <summary>Records which kind of cluster the silo runs, and throws if a kind was already chosen.</summary>
@@ -349,7 +356,7 @@ public static class PbftSiloBuilderExtensions
         {
             throw new InvalidOperationException(
                 $"{choice.Method} was called on a silo that is already set up as a client without a replica. "
-                    + "Call AddPbftReplica first, and AddPbftClient after it."
+                    + "Call AddPbftOrleansClusterMember first, and AddPbftClient after it."
             );
         }
 
@@ -406,7 +413,9 @@ public static class PbftSiloBuilderExtensions
     {
         services
             .AddOptionsWithValidateOnStart<PbftOptions, PbftOptionsValidator>()
-            .Configure<IConfiguration, IHostEnvironment>(static (options, from, host) => options.Bind(from, host))
+            .Configure<IConfiguration, IHostEnvironment, IServiceProvider>(
+                static (options, from, host, silo) => options.Bind(from, host, silo.GetService<LocalDefaults>()?.Apply)
+            )
             .Configure(options => configure?.Invoke(options));
         services.AddSingleton<AddedServices>();
         services.AddSingleton<IPostConfigureOptions<PbftOptions>>(static provider =>
@@ -475,7 +484,7 @@ public static class PbftSiloBuilderExtensions
         );
 
     /// <summary>
-    /// Has the client, leader and replica grains carry all messages, as they do in a local cluster and in an Orleans
+    /// Routes all messages through the client, leader and replica grains, as in a local cluster and in an Orleans
     /// cluster.
     /// </summary>
     private static void AddGrainTransport(this IServiceCollection services)
@@ -500,7 +509,7 @@ public static class PbftSiloBuilderExtensions
     }
 
     /// <summary>Admits only silos that prove over TLS that they hold the application's or a member's key.</summary>
-    /// <param name="members">Gets the newest members that this silo has heard of; null to admit no member.</param>
+    /// <param name="members">Returns the newest members known to this silo; null to admit no member.</param>
     private static ISiloBuilder UseSiloTls(
         this ISiloBuilder builder,
         Func<IServiceProvider, X509Certificate2> own,

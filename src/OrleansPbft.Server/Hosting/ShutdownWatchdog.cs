@@ -31,7 +31,7 @@ internal sealed class ShutdownWatchdog : IDisposable
                 return;
             StandardStreams.WriteWithoutBlocking(
                 errors,
-                $"The silo did not stop within {timeout.TotalSeconds:0} s, and ends now. Its journal has all that it has sent. Check the disk. To allow more time, set ShutdownTimeoutSeconds.\n"
+                $"The silo did not stop within {timeout.TotalSeconds:0} s, and ends now. Everything that it has sent is recorded in its journal. Check the disk. To allow more time, set ShutdownTimeoutSeconds.\n"
             );
             Environment.Exit(Environment.ExitCode == SiloExitCode.Done ? SiloExitCode.Failure : Environment.ExitCode);
         }

@@ -18,7 +18,8 @@ internal static class SiloRunner
         string[] arguments,
         Action<ISiloBuilder>? configure,
         TextWriter output,
-        TextWriter errors
+        TextWriter errors,
+        Action<PbftOptions>? localDefaults = null
     )
     {
         if (arguments is ["--help"] or ["-h"] or ["-?"])
@@ -30,7 +31,7 @@ internal static class SiloRunner
         try
         {
             using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
-            await using var app = Build(arguments, configure);
+            await using var app = Build(arguments, configure, localDefaults);
             watchdog.Watch(app, errors);
             if (!await TryStartAsync(app))
                 return SiloExitCode.Done;
@@ -126,7 +127,11 @@ internal static class SiloRunner
 
             """;
 
-    private static WebApplication Build(string[] arguments, Action<ISiloBuilder>? configure)
+    private static WebApplication Build(
+        string[] arguments,
+        Action<ISiloBuilder>? configure,
+        Action<PbftOptions>? localDefaults
+    )
     {
         var found = new List<string>();
         var (path, settingArguments) = SiloArguments.Parse(arguments, found);
@@ -166,14 +171,16 @@ internal static class SiloRunner
             );
         }
 
+        if (folder is null && localDefaults is not null)
+            builder.Services.AddSingleton(new LocalDefaults(localDefaults));
         builder.Services.AddSingleton(ShiftedClock.Of(settings.FaultInjection.ClockOffset));
         builder.UseOrleans(silo =>
         {
             silo = folder switch
             {
-                null => silo.UseOneProcess().AddPbftLocalCluster(),
-                _ when isFederation => silo.UseOneProcess().AddFederationMember(folder),
-                _ => silo.UseMembershipFile(
+                null => silo.UseSingleSiloClustering().AddPbftLocalCluster(),
+                _ when isFederation => silo.UseSingleSiloClustering().AddFederationMember(folder),
+                _ => silo.UseFileClustering(
                         folder.PathOf(settings.Silos.File),
                         folder.File.Id.ToString(),
                         folder.Address.Port,
@@ -241,3 +248,6 @@ internal static class SiloRunner
         }
     }
 }
+
+/// <summary>The options that the caller of <see cref="PbftHost.Run"/> has chosen for a local cluster.</summary>
+internal sealed record LocalDefaults(Action<PbftOptions> Apply);

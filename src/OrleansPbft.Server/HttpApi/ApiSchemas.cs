@@ -45,7 +45,7 @@ internal static class ApiSchemas
 
     public static OpenApiSchema ArrayOf(IOpenApiSchema items) => new() { Type = JsonSchemaType.Array, Items = items };
 
-    /// <param name="title">The name of the class that a generator makes, if the schema is no named component.</param>
+    /// <param name="title">The name of the generated class, unless the schema is a named component.</param>
     public static OpenApiSchema ObjectOf(IReadOnlyList<SchemaMember> members, string? title = null) =>
         new()
         {

@@ -128,7 +128,7 @@ internal static class HttpApi
     /// </summary>
     internal static long MaxBodyBytes(int maxRequestBytes) => (2L * maxRequestBytes) + (64 << 10);
 
-    /// <summary>Adds the inputs that are no parameters of a route's handler to its description.</summary>
+    /// <summary>Adds the inputs that are not parameters of a route's handler to its description.</summary>
     private static Task DescribeInputsAsync(
         OpenApiOperation operation,
         OpenApiOperationTransformerContext context,

@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Gives each request to one of our web servers its caller's trace context, and limits strangers' traces.</summary>
+/// <summary>Applies the caller's trace context to each HTTP request, and limits untrusted callers' traces.</summary>
 internal sealed class HttpSampling(HostClock clock, Func<HttpContext, bool> isStranger) : IStartupFilter
 {
     private readonly TokenBucket _strangers = TraceSampling.CreateLimiter();
@@ -36,7 +36,7 @@ internal sealed class HttpSampling(HostClock clock, Func<HttpContext, bool> isSt
         }
 
         // ASP.NET Core reads the header only if somebody listens or logs. And our own sampler drops each request without
-        // the header, so that probes begin no traces, which is no decision about the calls that the request makes.
+        // the header, so that probes begin no traces. That does not decide the sampling of the request's calls.
         var lacksCaller = span is null
             ? context.Request.Headers.TraceParent.Count > 0
             : span is { Recorded: false, ParentId: null } && TraceSampling.Ratio is not null;

@@ -55,7 +55,7 @@ internal static class KeyInPath
             if (digits.Length < 2 || !char.IsAsciiHexDigit(digits[0]) || !char.IsAsciiHexDigit(digits[1]))
             {
                 throw new BadHttpRequestException(
-                    "The key has a '%' that two hexadecimal digits do not follow. Write a percent sign as %25."
+                    "The key contains a '%' that is not followed by two hexadecimal digits. Write a percent sign as %25."
                 );
             }
 

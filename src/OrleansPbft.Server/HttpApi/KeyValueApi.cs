@@ -77,7 +77,7 @@ internal static class KeyValueApi
             return ProblemMapper.Answer(
                 StatusCodes.Status413PayloadTooLarge,
                 "too-large",
-                $"The value has {value.Length} bytes; {KeyValueStore.MaxValueBytes} is the most."
+                $"The value is {value.Length} bytes long; the maximum is {KeyValueStore.MaxValueBytes}."
             );
         }
 
@@ -86,7 +86,7 @@ internal static class KeyValueApi
         if (OrderingProblems.FindTooLarge(operation.Length, silo.Cluster) is { } tooLarge)
             return tooLarge;
         var answer = await AskAsync(context, silo, operation, cancelled);
-        return answer.Result.Outcome == KeyValueOutcome.Written
+        return answer.Result.Status == KeyValueStatus.Written
             ? TypedResults.Ok(new EntryWritten { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
     }
@@ -101,7 +101,7 @@ internal static class KeyValueApi
     {
         key = KeyInPath.Read(context, key);
         var answer = await ReadAsync(context, silo, KeyValueOperation.Get(key), ordered, cancelled);
-        if (answer.Result.Outcome != KeyValueOutcome.Found)
+        if (answer.Result.Status != KeyValueStatus.Found)
             return Refuse(key, answer);
         var (text, base64) = Show(answer.Result.Value);
         return TypedResults.Ok(
@@ -126,7 +126,7 @@ internal static class KeyValueApi
         key = KeyInPath.Read(context, key);
         RequireVersion(ifVersion);
         var answer = await AskAsync(context, silo, KeyValueOperation.Delete(key, ifVersion), cancelled);
-        return answer.Result.Outcome == KeyValueOutcome.Deleted
+        return answer.Result.Status == KeyValueStatus.Deleted
             ? TypedResults.Ok(new EntryDeleted { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);
     }
@@ -141,7 +141,7 @@ internal static class KeyValueApi
     {
         key = KeyInPath.Read(context, key);
         var answer = await AskAsync(context, silo, KeyValueOperation.Increment(key, request?.By ?? 1), cancelled);
-        if (answer.Result.Outcome != KeyValueOutcome.Written)
+        if (answer.Result.Status != KeyValueStatus.Written)
             return Refuse(key, answer);
         return long.TryParse(answer.Result.Value.Span, out var number)
             ? TypedResults.Ok(
@@ -162,7 +162,7 @@ internal static class KeyValueApi
         SiloServices silo,
         CancellationToken cancelled,
         [Description("Only keys that start with this.")] string prefix = "",
-        [Description("Only keys after this one. This is next of the previous page.")] string? after = null,
+        [Description("Only keys after this one. Pass the 'next' value of the previous page.")] string? after = null,
         [Description("The most entries to list: 1 to 1000.")] int limit = 100,
         [Description(OrderedDescription)] bool ordered = false
     )
@@ -236,7 +236,7 @@ internal static class KeyValueApi
     private static void RequireEncodable(string key)
     {
         if (Encoding.UTF8.GetByteCount(key) > KeyValueStore.MaxKeyBytes)
-            throw new BadHttpRequestException($"A key has {KeyValueStore.MaxKeyBytes} bytes at most.");
+            throw new BadHttpRequestException($"A key may be at most {KeyValueStore.MaxKeyBytes} bytes long.");
     }
 
     private static async ValueTask<object?> RequireStoreAsync(

@@ -37,7 +37,7 @@ internal static class LedgerApi
         ledger
             .MapGet("/history", GetHistoryAsync)
             .ProducesProblem(StatusCodes.Status400BadRequest)
-            .WithSummary("The calls that changed a key, newest first, as this silo's replica has them.");
+            .WithSummary("The calls that changed a key, newest first, as this silo's replica stores them.");
     }
 
     public static ValueTask<object?> RequireLedgerAsync(
@@ -69,7 +69,7 @@ internal static class LedgerApi
         SiloServices silo,
         CancellationToken cancelled
     ) =>
-        await OwnLedger(silo).FindAsync(sequence, operation, cancelled) is { } index
+        await OwnLedger(silo).FindAsync(new(sequence), operation, cancelled) is { } index
             ? await GetReceiptAsync(index, silo, cancelled)
             : ProblemMapper.Answer(
                 StatusCodes.Status404NotFound,
@@ -81,7 +81,8 @@ internal static class LedgerApi
         SiloServices silo,
         [Description("The key of an entry of the key-value store.")] string key,
         CancellationToken cancelled,
-        [Description("Only entries with a lower index. This is next of the previous page.")] long? before = null,
+        [Description("Only entries with a lower index. Pass the 'next' value of the previous page.")]
+            long? before = null,
         [Description("The most entries to list: 1 to 1000.")] int limit = 20
     )
     {
@@ -98,14 +99,21 @@ internal static class LedgerApi
     /// </summary>
     private sealed class OwnReplica(SiloNodes nodes) : IPbftClient
     {
+        public ClientId Id => throw new NotSupportedException("The operator's reads are not signed.");
+
+        public IPbftClient Signer => this;
+
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+            throw new NotSupportedException("A receipt requires a quorum of replicas.");
+
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => throw new NotSupportedException("One replica can only be read.");
 
-        public async Task<BundleOutcome> QueryAsync(
+        public async Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         )

@@ -24,12 +24,12 @@ internal static class MembersApi
             )
             .AllowAnonymous()
             .WithSummary(
-                $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. They prove themselves, so anybody may ask."
+                $"The certificates of up to {ClusterFile.PageSize} epochs, beginning with 'from'. Certificates are self-verifying, so this route is public."
             );
         group
             .MapPost(MemberPaths.VotingKey, PrepareVotingKey)
             .WithSummary(
-                "Makes the key that is to follow the voting key with the fingerprint 'replaces'. The member's administrator has it installed."
+                "Creates the successor of the voting key with the fingerprint 'replaces', and returns its public part for the member's administrator to submit."
             );
         group
             .MapPut(
@@ -38,7 +38,9 @@ internal static class MembersApi
                     ChangeClientsAsync(silo, new AllowClient(id, name, consent), cancelled)
             )
             .ProducesOrderingProblems()
-            .WithSummary("Allows a client, with the silo's key. 'consent' is that of the client to this member.");
+            .WithSummary(
+                "Allows a client, with the silo's key. 'consent' is the client's signed agreement to be listed."
+            );
         group
             .MapDelete(
                 MemberPaths.Clients + "/{id}",
@@ -123,7 +125,7 @@ internal static class MembersApi
                 $"This silo's newest certified state is that at {lease.State.Sequence}, of {lease.State.Header.Timestamp.ToDateTimeOffset():u}. "
                     + (
                         missing is null
-                            ? "The cluster does not answer, so nothing shows what that lacks. "
+                            ? "The cluster does not answer, so that state may be stale. "
                             : $"It lacks the cluster's last {missing} batches. "
                     )
                     + "'pbft doctor' says why. Ask another member, or take it anyway with 'pbft backup --allow-stale'."

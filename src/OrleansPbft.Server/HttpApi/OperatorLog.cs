@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// <summary>Logs the operators' requests and the refused tokens for <see cref="RequestGuard"/>. Thread-safe.</summary>
 /// <remarks>
 /// A dashboard repeats its reads every 2 s. So a read is logged once in each interval, and its repetitions are counted.
-/// Nothing else that an operator does is ever left out. Bodies are not logged, because they have the data.
+/// Nothing else that an operator does is ever left out. Bodies are not logged, because they contain user data.
 /// </remarks>
 internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<OperatorLog> log)
     : PeriodicService(TimeSpan.FromMinutes(10), time)

@@ -11,7 +11,7 @@ namespace OrleansPbft.Server;
 /// Turns exceptions and errors into problem details (RFC 9457). Only this class maps them to status codes.
 /// </summary>
 /// <remarks>
-/// The member <c>code</c> is for programs. <c>mayHaveExecuted</c> says whether the operation may have been executed in
+/// The property <c>code</c> is machine-readable. <c>mayHaveExecuted</c> is true if the operation may have executed in
 /// spite of the error.
 /// </remarks>
 internal sealed class ProblemMapper : IExceptionHandler

@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Adds <c>ledgerIndex</c> to the response of an ordered operation. With <c>?receipt=true</c> it also adds the
-/// <see cref="Receipt"/>. Error responses get both too. Each HTTP request has its own instance, stored in its features.
+/// <see cref="Receipt"/>. Errors include both too. Each HTTP request stores its own instance in its features.
 /// </summary>
 internal sealed class ReceiptFilter(bool isWanted)
 {

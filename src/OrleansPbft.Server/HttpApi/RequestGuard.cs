@@ -5,7 +5,7 @@ using Microsoft.OpenApi;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Refuses HTTP requests that the caller may not make, and says what would help. <see cref="Caller"/> knows who the
+/// Refuses HTTP requests that the caller may not make, and suggests a remedy. <see cref="Caller"/> determines who the
 /// caller is. An operator reaches an endpoint that is not public only through <see cref="OperatorLog"/>.
 /// </summary>
 /// <remarks>
@@ -137,7 +137,7 @@ internal static class RequestGuard
                 context,
                 StatusCodes.Status403Forbidden,
                 "no-token",
-                "This is only for the silo's operator. No token is set, so the operator must be on its machine. To use it from elsewhere, set Pbft:Http:Token."
+                "This request is only for the silo's operator. No token is set, so the operator must be on its machine. To use it from elsewhere, set Pbft:Http:Token."
             );
         }
 
@@ -148,7 +148,7 @@ internal static class RequestGuard
             caller.HasWrongToken ? "token-wrong" : "token-required",
             caller.HasWrongToken
                 ? "This is not the silo's token."
-                : "This needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer. For grains, Pbft:Http:ApplicationToken is enough."
+                : "This request needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer. For grains, Pbft:Http:ApplicationToken is enough."
         );
     }
 

@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>Applies changes of the file with the operators' tokens, unless a setting overrides that file.</summary>
-/// <remarks>It polls, because a mounted secret changes by a link above the file, which raises no event for it.</remarks>
+/// <remarks>Polls, because a mounted secret is updated by swapping a parent symlink, which raises no event.</remarks>
 internal sealed class TokenFileWatcher(
     SiloServices silo,
     HttpOptions http,

@@ -4,7 +4,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>The batches in the journals of a stopped local cluster, with which its next start will continue.</summary>
 /// <remarks>
-/// A batch counts even if no journal has its commit. Replies do not wait for that record, and a proposal can still
+/// A batch is included even if no journal records its commit. Replies do not wait for that record, and a proposal can
 /// commit after the start. One process has written all the journals, so they are trusted.
 /// </remarks>
 internal sealed class JournaledBatches

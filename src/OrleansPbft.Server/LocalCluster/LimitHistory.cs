@@ -5,7 +5,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Records from which sequence number on a local cluster has had which size limits and format version. These options
+/// Records a local cluster's size limits and format version, and the sequence number of each change. These options
 /// influence results, so a replay must execute each batch with the values that applied to that batch (ADR 0039).
 /// </summary>
 /// <remarks>The file has a line for each change: sequence number, MaxStateMiB, LedgerMiB and FormatVersion.</remarks>
@@ -28,7 +28,7 @@ internal sealed class LimitHistory
         if (_changes is [.., var (_, last)] && last.FormatVersion > current.FormatVersion)
         {
             var advice = FormatVersions.FindUnsupported(last)
-                ?? $"It cannot be lowered. Set Pbft:FormatVersion to {last.FormatVersion}.";
+                ?? $"The version cannot be lowered. Set Pbft:FormatVersion to {last.FormatVersion}.";
             throw new JournalMismatchException(
                 $"The cluster in {directory.Name} has FormatVersion {last.FormatVersion}. Nothing was changed. {advice}"
             );

@@ -35,7 +35,7 @@ internal sealed class SingleSiloCheck(
     private static string DescribeRefusal(SiloAddress other) =>
         $"AddPbftLocalCluster() keeps all replicas on this silo, but the Orleans cluster also has the silo {other.Endpoint}. "
         + "Each silo would have a state of its own. Run one silo, also in a TestCluster. "
-        + $"Or give each silo one replica with AddPbftReplica(folder): '{LaunchCommands.Console} keys init --access Open' makes the folders.";
+        + $"Or give each silo one replica with AddPbftOrleansClusterMember(folder): '{LaunchCommands.Console} keys init --access Open' makes the folders.";
 
     /// <returns>The addresses in the membership table, which belong to this silo and to dead silos.</returns>
     private async Task<HashSet<SiloAddress>> RequireAloneAsync(CancellationToken cancellationToken)

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
 using OrleansPbft.Server;
+using OrleansPbft.Services;
 
 namespace OrleansPbft;
 
@@ -10,7 +11,8 @@ namespace OrleansPbft;
 /// <remarks>
 /// <para>A local cluster runs all replicas in one process. In any other cluster, each silo runs the replica of one
 /// member, and reads the agreed settings from the cluster file in that member's folder.</para>
-/// <para>Times are written as <c>hours:minutes:seconds</c>, as in <c>00:00:00.250</c>.</para>
+/// <para>The protocol's time-outs and limits have no properties, because releases may change them. Set them in the
+/// configuration (see <c>pbft docs options</c>).</para>
 /// </remarks>
 public sealed class PbftOptions
 {
@@ -29,44 +31,93 @@ public sealed class PbftOptions
     /// </value>
     public int Replicas { get; set; } = 4;
 
-    /// <summary>The services to replicate: <c>Grains</c>, <c>KeyValueStore</c>, or both with a comma.</summary>
-    /// <value>
-    /// By default <c>Grains</c> if the application has replicated grains, and otherwise <c>KeyValueStore</c>.
-    /// </value>
-    public string Service { get; set; } = "";
+    /// <summary>The services to replicate, from <see cref="PbftServices"/>. Its setting is <c>Pbft:Service</c>.</summary>
+    /// <value>By default the grains if the application has replicated grains, and otherwise the key-value store.</value>
+    public IReadOnlyList<string> Services { get; set; } = [];
 
     /// <summary>
-    /// The ids of the only clients that may assign names and roles to clients, separated by commas. The value is part
-    /// of a local cluster's id, so a local cluster cannot change it after the first start.
+    /// The only clients that may assign names and roles. A local cluster's id covers them, so they cannot change
+    /// after the first start. A member reads them from its cluster file. The setting is <c>Pbft:RoleAuthority</c>.
     /// </summary>
-    /// <value>
-    /// Empty by default, so nobody can have roles. An id has 32 hexadecimal digits, as in
-    /// <c>KeyFile.LoadOrCreate("admin.pem").ClientId.ToString()</c>. To confine each to a domain and its roles, as a
-    /// federation must, write <c>domain=bank keys=ID roles=teller,auditor; domain=shop keys=ID</c>.
-    /// Except in a local cluster, the value comes from
-    /// the member's cluster file.
-    /// </value>
-    public string RoleAuthority { get; set; } = "";
+    /// <value>Empty by default, so nobody can have roles.</value>
+    public IReadOnlyList<RoleAuthorityOptions> RoleAuthorities { get; set; } = [];
+
+    /// <summary>How many MiB of the ledger each replica retains (see <c>pbft docs receipts</c>).</summary>
+    /// <value>0 by default, for no ledger. It cannot change from or to 0 after the first start.</value>
+    public int LedgerMiB
+    {
+        get => Protocol.LedgerMiB;
+        set => Protocol.LedgerMiB = value;
+    }
+
+    /// <summary>The quota of the state in MiB. From this size on, calls that would enlarge the state are refused.</summary>
+    /// <value>8,192 by default; 1 or more.</value>
+    public int MaxStateMiB
+    {
+        get => Protocol.MaxStateMiB;
+        set => Protocol.MaxStateMiB = value;
+    }
+
+    /// <summary>For how many seconds a grain call with an id can be repeated without running again.</summary>
+    /// <value>86,400 (a day) by default; 60 or more.</value>
+    public int CallIdRetentionSeconds
+    {
+        get => Protocol.CallIdRetentionSeconds;
+        set => Protocol.CallIdRetentionSeconds = value;
+    }
+
+    /// <summary><see cref="Services"/> as the text of a setting.</summary>
+    [Setting]
+    internal string Service
+    {
+        get => string.Join(',', Services);
+        set => Services = value.Length == 0 ? [] : value.Split(',');
+    }
+
+    /// <summary><see cref="AllowedRemovals"/> as the text of a setting.</summary>
+    [Setting]
+    internal string AllowRemovals
+    {
+        get => string.Join(',', AllowedRemovals);
+        set => AllowedRemovals = value.Length == 0 ? [] : value.Split(',');
+    }
+
+    /// <summary><see cref="RoleAuthorities"/> as the text of a setting (<see cref="RoleAuthorityList"/>).</summary>
+    [Setting]
+    internal string RoleAuthority
+    {
+        get => string.Join("; ", RoleAuthorities.Select(static authority => authority.ToSetting()));
+        set
+        {
+            if (RoleAuthorityList.TryParse(value, out var list, out var problem))
+                RoleAuthorities = RoleAuthorityOptions.Of(list);
+            else
+                ConfigurationProblems.Add(RoleAuthorityOptions.Malformed + problem);
+        }
+    }
 
     /// <summary>
     /// How long a replica uses one session key (the Diffie-Hellman key from which its MAC keys are derived) before
     /// replacing it.
     /// </summary>
     /// <value>1 h by default; 1 s to 7 days. Replicas may use different values.</value>
-    public TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
+    [Setting]
+    internal TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
 
     /// <summary>
-    /// The settings of the protocol itself. In the configuration they stand directly in the section <c>Pbft</c>, as in
+    /// The settings of the protocol itself. In the configuration they are keys of the section <c>Pbft</c>, as in
     /// <c>Pbft:CheckpointInterval</c>.
     /// </summary>
     /// <value>The defaults of <see cref="ProtocolOptions"/>. <see cref="Replicas"/> overrides the cluster size.</value>
-    public ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
+    [Setting]
+    internal ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
 
     /// <summary>
     /// How long the PBFT clients inside this silo, which the HTTP API also uses, wait for f + 1 equal replies.
     /// </summary>
     /// <value>20 s by default; above 0, at most 1 h.</value>
-    public TimeSpan ClientTimeout { get; set; } = TimeLimits.Client;
+    [Setting]
+    internal TimeSpan ClientTimeout { get; set; } = TimeLimits.Client;
 
     /// <summary>
     /// The directory for the replicas' journals (write-ahead logs) and stored state, which let any or all replicas
@@ -79,11 +130,14 @@ public sealed class PbftOptions
     public string JournalDirectory { get; set; } = "";
 
     /// <summary>
-    /// The stored data that a new build of a local cluster may remove, such as retired fields. Without its name here, such
-    /// a build does not start, and lists the names. A cluster with members ignores this, because its members vote.
+    /// The stored data that a new build of a local cluster may remove, such as retired fields. A build that removes
+    /// unlisted data fails to start, and prints the names. Other clusters ignore this setting: their members vote.
     /// </summary>
-    /// <value>Names with commas, such as <c>field:Account.0,type:Applicant</c>, or <c>*</c> for all. Empty by default.</value>
-    public string AllowRemovals { get; set; } = "";
+    /// <value>
+    /// Names such as <c>field:Account.0</c> and <c>type:Applicant</c>, or <c>*</c> for all. Empty by default. The setting
+    /// is <c>Pbft:AllowRemovals</c>.
+    /// </value>
+    public IReadOnlyList<string> AllowedRemovals { get; set; } = [];
 
     /// <summary>
     /// About how many MiB of stored state a replica caches in memory for each service. All replicated grains together
@@ -111,9 +165,11 @@ public sealed class PbftOptions
         new(Section, typeof(PbftOptions), problems);
 
     /// <summary>Reads the section, and keeps its problems for the validator.</summary>
-    internal void Bind(IConfiguration configuration, IHostEnvironment environment)
+    /// <param name="defaults">Sets the values that the section overrides.</param>
+    internal void Bind(IConfiguration configuration, IHostEnvironment environment, Action<PbftOptions>? defaults = null)
     {
         FaultInjection.Enabled = environment.IsDevelopment();
+        defaults?.Invoke(this);
         StrictConfiguration.Bind(configuration.GetSection(Section), this, ConfigurationProblems, ForeignSections);
     }
 
@@ -132,16 +188,16 @@ public sealed class TelemetryOptions
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public bool Console { get; set; }
 
-    /// <summary>The share of requests to trace, among those that come without a trace of their own.</summary>
+    /// <summary>The share of requests to trace, among those that arrive without a trace context.</summary>
     /// <value>0.01 by default, which is 1 %. From 0 (none) to 1 (all).</value>
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public double SampleRatio { get; set; } = 0.01;
 
     /// <summary>
     /// Whether replicas record what they receive, do and send. The diagrams of <c>/v1/traces</c>, the events and the
-    /// rates of the HTTP API need it.
+    /// rates of the HTTP API require this recording.
     /// </summary>
-    /// <value>True by default. It takes about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
+    /// <value>True by default. Recording uses about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
     public bool Recorder { get; set; } = true;
 }
 
@@ -169,7 +225,8 @@ public sealed class FaultInjectionOptions
     /// <summary>How far this silo's clock is set ahead of the machine's. A negative offset puts it behind.</summary>
     /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
-    public TimeSpan ClockOffset { get; set; }
+    [Setting]
+    internal TimeSpan ClockOffset { get; set; }
 
     internal static bool IsInRange(TimeSpan clockOffset) => Math.Abs(clockOffset.TotalDays) <= 1;
 }

@@ -63,18 +63,22 @@ internal static class StrictConfiguration
     /// <remarks>
     /// A property of type <see cref="ProtocolOptions"/> gets no subsection: its settings are keys of the parent
     /// section, as in <c>Pbft:CheckpointInterval</c>. Its cluster size is left out, because that comes from
-    /// <c>Pbft:Replicas</c>.
+    /// <c>Pbft:Replicas</c>. A list is left out too, because a <see cref="SettingAttribute"/> marks its text.
     /// </remarks>
     private static IEnumerable<(object Owner, PropertyInfo Property)> SettingsOf(object target) =>
         target
             .GetType()
-            .GetProperties(BindingFlags.Public | BindingFlags.Instance)
-            .Where(static property => property.PropertyType != typeof(ClusterSize))
+            .GetProperties(BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance)
+            .Where(static property => property.GetMethod!.IsPublic || property.IsDefined(typeof(SettingAttribute)))
+            .Where(static property =>
+                property.PropertyType != typeof(ClusterSize) && !property.PropertyType.IsInterface
+            )
             .SelectMany(property =>
                 property.PropertyType == typeof(ProtocolOptions)
                     ? SettingsOf(property.GetValue(target)!)
-                    : [(target, property)]
-            );
+                    : [(Owner: target, Property: property)]
+            )
+            .DistinctBy(static setting => setting.Property.Name);
 
     private static bool IsSection(Type type) => type.IsClass && type != typeof(string);
 
@@ -125,3 +129,7 @@ internal static class StrictConfiguration
         return near is null ? "Remove it, or look up its name in 'pbft docs options'." : $"Did you mean {near}?";
     }
 }
+
+/// <summary>Marks an internal property that <see cref="StrictConfiguration"/> binds like a public one.</summary>
+[AttributeUsage(AttributeTargets.Property)]
+internal sealed class SettingAttribute : Attribute;

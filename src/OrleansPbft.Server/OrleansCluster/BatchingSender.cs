@@ -12,7 +12,7 @@ namespace OrleansPbft.Server;
 /// </remarks>
 /// <param name="call">Calls the grain. Returns false if the receiver asks for a pause.</param>
 /// <param name="onReached">
-/// Gets the failure when the grain becomes unreachable, and null when it is reached again.
+/// Receives the failure when the grain becomes unreachable, and null when it is reached again.
 /// </param>
 internal sealed class BatchingSender<T>(
     Func<ImmutableArray<T>, Task<bool>> call,

@@ -38,14 +38,14 @@ internal sealed class DuplicateSiloCheck(
             if (silo.Cluster != folder.File.Id.ToString())
             {
                 throw new CannotJoinException(
-                    $"The silo at {silo.Address.Endpoint} has another cluster file than this one. Start all silos from folders that were made together."
+                    $"The silo at {silo.Address.Endpoint} has a different cluster file than this one. Start all silos from folders that were made together."
                 );
             }
 
             if (silo.Member == folder.Member)
             {
                 throw new CannotJoinException(
-                    $"The silo of {folder.Member} runs already, at {silo.Address.Endpoint}. Two processes with one key could contradict each other. "
+                    $"The silo of {folder.Member} is already running, at {silo.Address.Endpoint}. Two processes with one key could contradict each other. "
                         + "Stop that silo first, or give this silo the folder of another member."
                 );
             }

@@ -6,7 +6,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// The members of an Orleans cluster, in a file that all its silos can write: for development, with all silos on one
+/// Orleans' membership table, stored in a file that all silos can write. For development, with all silos on one
 /// machine.
 /// </summary>
 /// <remarks>

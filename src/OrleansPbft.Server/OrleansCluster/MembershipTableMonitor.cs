@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>Notices when Orleans' membership table cannot be read, or has lost data.</summary>
 /// <remarks>
-/// Running silos go on with the members that they remember, so everything seems well. But a silo that restarts cannot
+/// Running silos continue with their cached membership, so the cluster seems healthy. But a silo that restarts cannot
 /// join them again, and a rolling restart would take the quorum away.
 /// </remarks>
 internal sealed class MembershipTableMonitor(

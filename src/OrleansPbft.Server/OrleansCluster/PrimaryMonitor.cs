@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// In an Orleans cluster of several silos, tells this silo's replica when the primary's process is gone. Orleans itself
-/// needs many seconds to say so.
+/// needs many seconds to detect that.
 /// </summary>
 /// <remarks>
 /// A connection does not reveal which silo is at its other end. So whenever any connection ends, the monitor calls the
@@ -41,7 +41,7 @@ internal sealed class PrimaryMonitor(
             }
         );
 
-    /// <summary>Dials a silo and hangs up. Returns true if its machine says that nothing listens there.</summary>
+    /// <summary>Dials a silo and hangs up. Returns true if the connection is refused.</summary>
     private static async Task<bool> IsRefusedAsync(IPEndPoint address)
     {
         using var late = new CancellationTokenSource(DialTimeout);

@@ -40,7 +40,7 @@ internal sealed class ReplicaPlacement(CurrentEpoch epochs, ReplicaSilos silos) 
             return Task.FromResult(context.LocalSilo);
         var replica = cluster.ReplicaOf(key)
             ?? throw new SiloUnavailableException(
-                $"The grain key {key} is that of no replica in epoch {cluster.Info.Epoch}."
+                $"The grain key {key} does not belong to any replica in epoch {cluster.Info.Epoch}."
             );
         return Task.FromResult(cluster.Hosted.Contains(replica) ? context.LocalSilo : silos.Find(replica, cluster));
     }

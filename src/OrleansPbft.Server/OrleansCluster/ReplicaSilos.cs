@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 /// <param name="Cluster">The id of the member's PBFT cluster.</param>
 internal sealed record ReplicaSilo(SiloAddress Address, string Cluster, string Member);
 
-/// <summary>Knows which silo of the Orleans cluster has which member's replica. Works on any silo. Thread-safe.</summary>
+/// <summary>Maps each member to the Orleans silo that hosts its replica. Works on any silo. Thread-safe.</summary>
 /// <remarks>
 /// Each silo names its member in its grain manifest, which Orleans copies to all other silos. The silo's name cannot
 /// serve for this, because it belongs to the application: Orleans' Kubernetes hosting needs the pod's name there.

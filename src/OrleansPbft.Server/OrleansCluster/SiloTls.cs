@@ -5,7 +5,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Has Orleans' connections between silos follow <see cref="TlsPolicy"/>.</summary>
+/// <summary>Applies <see cref="TlsPolicy"/> to Orleans' connections between silos.</summary>
 internal static class SiloTls
 {
     /// <summary>Makes the options for inbound and outbound connections.</summary>

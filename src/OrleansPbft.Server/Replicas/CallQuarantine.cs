@@ -33,7 +33,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     private CrashMarker? _marker;
     private bool _hasWarned;
 
-    /// <summary>True while a crash counts. Marking a call takes a system call, so only jobs are marked otherwise.</summary>
+    /// <summary>True until all crashes expire. Otherwise only jobs are marked, as a mark costs a system call.</summary>
     public bool MarksCalls => _current.CrashesExpireAt is { } expiry && time.GetUtcNow() < expiry;
 
     /// <summary>True while a crash waits for <see cref="OnExecuted"/>.</summary>
@@ -118,7 +118,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             UseFiles(() => _marker?.Clear(region));
     }
 
-    /// <summary>Adds an incident, and refuses such calls at least until <see cref="OnReturned"/> gets it.</summary>
+    /// <summary>Adds an incident, and refuses such calls at least until <see cref="OnReturned"/> is called.</summary>
     public Incident OnHung(CallName name)
     {
         lock (_gate)
@@ -140,9 +140,9 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
             _current = new(_current.Incidents, _current.Hanging.Remove(hang));
     }
 
-    /// <summary>Pardons or confirms the crashes in the trials up to a slot.</summary>
+    /// <summary>Pardons or confirms each crash that interrupted a trial, up to this sequence number.</summary>
     /// <param name="batch">
-    /// The slot's batch; null if the replica has fetched a later state instead. Its peers have then gone on without
+    /// The slot's batch; null if the replica has fetched a later state instead. Its peers then continued without
     /// it, so they have survived the trial.
     /// </param>
     public void OnExecuted(SequenceNumber sequence, Batch? batch)

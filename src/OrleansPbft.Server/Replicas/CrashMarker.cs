@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A file that says which job each replica of this process is running, and perhaps which call. After a crash, the next
+/// Records in a file which job each replica of this process runs, and perhaps which call. After a crash, the next
 /// start finds those marks in the file. Not thread-safe.
 /// </summary>
 /// <remarks>

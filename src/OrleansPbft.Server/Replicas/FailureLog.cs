@@ -4,7 +4,7 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Logs the exceptions of failed operations with their stacks, which their callers do not get. Thread-safe.
+/// Logs the exceptions of failed operations with their stack traces, which callers do not receive. Thread-safe.
 /// </summary>
 /// <remarks>
 /// Any client can cause failures, and every replica in this process reports the same failure. So each combination of

@@ -12,7 +12,7 @@ internal enum IncidentKind : byte
 /// <summary>A call that has hung, or a job during which the process has ended (ADR 0064).</summary>
 /// <param name="Call">Null for a crash while the silo did not mark single calls.</param>
 /// <param name="At">For a crash, this is the time of the next start.</param>
-/// <param name="OpenTrial">Where the process has ended, until that slot is decided; otherwise null.</param>
+/// <param name="OpenTrial">The trial that was running at the crash, until its slot is decided; otherwise null.</param>
 internal sealed record Incident(IncidentKind Kind, CallPattern? Call, DateTimeOffset At, TrialPosition? OpenTrial)
 {
     /// <summary>Returns true if the other replicas have evidently survived the <see cref="OpenTrial"/>.</summary>
@@ -33,7 +33,7 @@ internal sealed record Incident(IncidentKind Kind, CallPattern? Call, DateTimeOf
         && (position is { } index ? !agreed.Outcomes.ElementAtOrDefault(index).IsEmpty : !agreed.FailsNext);
 }
 
-/// <summary>Identifies one run of a call. A request's id would not do, because a retry meets another state.</summary>
+/// <summary>Identifies one run of a call. A request's id would not do, since a retry sees a different state.</summary>
 /// <param name="Draft">The draft's digest, in hexadecimal.</param>
 /// <param name="Position">The call's <see cref="OperationContext.Position"/>; null if it is unknown.</param>
 internal sealed record TrialPosition(long Sequence, string Draft, int? Position);

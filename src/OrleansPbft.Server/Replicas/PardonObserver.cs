@@ -3,7 +3,11 @@ using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Tells the <see cref="CallQuarantine"/> what has become of the trials in which a process has ended.</summary>
+/// <summary>Reports executed batches to the <see cref="CallQuarantine"/>, which may then clear a suspect.</summary>
+/// <remarks>
+/// A crash during a trial (a tentative run of grain calls) is blamed on the running call. If the batch executed at
+/// that sequence number shows that the peers survived the trial, the crash is <em>pardoned</em>: it is forgotten.
+/// </remarks>
 internal sealed class PardonObserver(CallQuarantine quarantine, Replica replica) : ILoopObserver
 {
     public void OnStepped(Instant now, in Arrival arrival, ReadOnlySpan<Effect> effects)
@@ -16,7 +20,7 @@ internal sealed class PardonObserver(CallQuarantine quarantine, Replica replica)
                 quarantine.OnExecuted(executed.Sequence, executed.Batch);
         }
 
-        quarantine.OnExecuted(replica.LastExecuted, batch: null);
+        quarantine.OnExecuted(replica.LastExecuted, batch: null); // covers batches skipped by a state transfer
     }
 
     public void OnHalted(Exception reason) { }

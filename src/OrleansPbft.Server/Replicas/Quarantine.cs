@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 /// <summary>The calls that a silo refuses because of some incidents, and for how long (ADR 0064).</summary>
 /// <remarks>
 /// A caller is a client, or one user of a client. Each caller of a method has a quarantine of its own, with the
-/// narrowest pattern that fits its incidents. Callers are easy to make, so the incidents of three callers also get a
+/// narrowest pattern that fits its incidents. Callers are cheap to create, so incidents of three callers also start a
 /// common quarantine.
 /// </remarks>
 internal sealed class Quarantine
@@ -16,7 +16,7 @@ internal sealed class Quarantine
     /// </summary>
     public const int MaxHangingCalls = (2 * SeparateCallers) + 2;
 
-    /// <summary>Every incident counts for at least this long.</summary>
+    /// <summary>Every incident stays in effect for at least this long.</summary>
     public static readonly TimeSpan MinRetention = TimeSpan.FromMinutes(10);
 
     private const int SeparateCallers = 2;

@@ -9,13 +9,13 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
 /// every platform. The watchdog abandons a job that takes too long. If the disk was to blame, the job then ends at its
-/// next row. Only a call that goes on even so hangs. .NET cannot stop its thread, so the next job gets a new thread,
+/// next row. A call that still continues is hung. .NET cannot stop its thread, so the next job uses a new thread,
 /// and the <see cref="CallQuarantine"/> keeps such threads from piling up. An abandoned read is left behind at
 /// once if a batch waits for it, because trusted code may run for seconds before it reads a row.
 /// </remarks>
 internal sealed class ServiceThread(ReplicaId replica, CallQuarantine quarantine, TimeProvider time) : IServiceThread
 {
-    /// <summary>More cannot run at once, because each has first had the thread for <see cref="TimeLimits.BatchBehindRead"/>.</summary>
+    /// <summary>A bound: each read first holds the thread for <see cref="TimeLimits.BatchBehindRead"/>.</summary>
     public static readonly int MaxAbandonedReads = (int)(TimeLimits.LongestJob / TimeLimits.BatchBehindRead);
 
     private static readonly TimeSpan IdleTime = TimeSpan.FromSeconds(30);

@@ -15,7 +15,7 @@ internal abstract record ClientGateway(CurrentEpoch Epochs, SiloNodes Nodes) : I
     public Membership Membership => Epoch.Cluster.Membership;
 
     // A silo that belongs to the cluster may be unable to run its replica, for example because it has the wrong build.
-    // It can still accept clients if it can relay their requests to other silos of its Orleans cluster.
+    // It can still accept clients if it can forward their requests to other silos of its Orleans cluster.
     public bool IsServing =>
         Epoch is { Cluster.Inactive: null } or { Cluster.Hosted.IsEmpty: false, OnOtherSilos.IsEmpty: false };
 

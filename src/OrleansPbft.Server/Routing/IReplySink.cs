@@ -4,8 +4,8 @@ namespace OrleansPbft.Server;
 internal interface IReplySink
 {
     /// <summary>
-    /// Takes a reply. Called by many threads. Never waits and never throws. If there is no room, the reply is dropped
-    /// and the client asks again.
+    /// Accepts a reply. Called by many threads. Never blocks or throws. If the queue is full, the reply is dropped
+    /// and the client retransmits its request.
     /// </summary>
     /// <param name="from">The replica that answers.</param>
     /// <param name="envelope">The authenticated reply. Do not change it.</param>

@@ -59,7 +59,7 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
         }
     }
 
-    /// <summary>Gives a reply to its request's listener, or else to its client's. False if nobody listens.</summary>
+    /// <summary>Delivers a reply to the request's listener, or else the client's. False if there is none.</summary>
     public bool Route(ClientId client, ReplicaId from, in Envelope envelope)
     {
         IReplySink[] sinks =

@@ -4,7 +4,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Remembers from where each read and each session has come, so that a reply reaches the right process among any number
+/// Records the origin of each read and each session, so that a reply reaches the right one of several processes
 /// that share a client key. Bounded and thread-safe.
 /// </summary>
 /// <remarks>

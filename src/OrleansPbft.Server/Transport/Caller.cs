@@ -67,7 +67,7 @@ internal sealed class Caller
     /// <summary>True if the request has a token, but none of the silo's.</summary>
     public bool HasWrongToken { get; private init; }
 
-    /// <summary>The operator's token that the request has; null if it has none of those.</summary>
+    /// <summary>The operator's token that the request presents; null if it presents none.</summary>
     public OperatorToken? Token { get; private init; }
 
     internal ConnectionIdentity Connection { get; }

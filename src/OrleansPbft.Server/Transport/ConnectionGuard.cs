@@ -9,7 +9,7 @@ namespace OrleansPbft.Server;
 /// proven.
 /// </summary>
 /// <remarks>
-/// Each connection takes a place in a <see cref="ConnectionLimiter"/>. TLS handshakes have a separate limiter, because
+/// Each connection holds a slot in a <see cref="ConnectionLimiter"/>. TLS handshakes have a separate limiter, because
 /// nothing is proven until a handshake is over. Each peer also has its own limiter, so that other callers cannot lock a
 /// peer out.
 /// </remarks>
@@ -129,7 +129,9 @@ internal sealed class ConnectionGuard
             )
         )
         {
-            connection.Abort(new ConnectionAbortedException("All places are taken by connections that are in use."));
+            connection.Abort(
+                new ConnectionAbortedException("All connection slots are held by connections that are in use.")
+            );
             return;
         }
 

@@ -30,11 +30,11 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
 
     private long Now => time.GetTimestamp();
 
-    /// <summary>Takes a place. False if all are taken and the new connection may displace nobody.</summary>
+    /// <summary>Reserves a place. False if none is free and no connection may be evicted for the new one.</summary>
     /// <param name="owner">A listed client's key, or an address.</param>
     /// <param name="isProven">True if the connection has proven who it is.</param>
-    /// <param name="disconnect">Closes the connection when it is displaced. It gets the reason.</param>
-    /// <param name="place">The place. Dispose it to give it back.</param>
+    /// <param name="disconnect">Closes the connection when it is evicted. Receives the reason.</param>
+    /// <param name="place">The place. Dispose of it to release it.</param>
     public bool TryTake(object owner, bool isProven, Action<string> disconnect, out Place place)
     {
         Place? displaced = null;
@@ -56,7 +56,7 @@ internal sealed class ConnectionLimiter(int max, long maxBytes, TimeProvider tim
             place.Node = _taken.AddLast(place);
         }
 
-        displaced?.Disconnect("All places are taken, and this connection was the least useful one.");
+        displaced?.Disconnect("All connection slots are in use, and this connection was the least useful one.");
         return true;
     }
 

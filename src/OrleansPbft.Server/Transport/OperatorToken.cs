@@ -1,7 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>One line of <c>Pbft:Http:Token</c>: a token, after the name that the log gives its holder.</summary>
-/// <remarks>This is no record, because a record's <c>ToString</c> would print the secret.</remarks>
+/// <remarks>This type is not a record, because a record's <c>ToString</c> would print the secret.</remarks>
 internal sealed class OperatorToken(string name, string secret)
 {
     private const StringSplitOptions Trimmed = StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries;

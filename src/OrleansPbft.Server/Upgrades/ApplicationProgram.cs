@@ -8,7 +8,7 @@ namespace OrleansPbft.Server;
 internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedService[] services)
 {
     public const string CannotRestore =
-        "Its services cannot restore the state. It needs the same services as the build that wrote the state.";
+        "The build's services cannot restore the state. The build needs the same services as the build that wrote the state.";
 
     /// <summary>Computes the identity, which is empty unless the services run grains.</summary>
     public ProgramIdentity Identify() => IGrainsModule.Deployed?.Identify(provider, services) ?? new([]);

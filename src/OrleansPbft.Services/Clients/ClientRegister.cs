@@ -47,7 +47,6 @@ internal sealed record ListedEntry(string Client, string Name, bool MayChange = 
 internal sealed class ClientRegister : IStateMachine, IClientList, ICountedService
 {
     public const int MaxClients = 65_536;
-    public const string OnlyPermanentClients = "Only the clients in the cluster file may change the list.";
 
     private const int PageSize = 300;
 
@@ -68,6 +67,8 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
     /// <summary>Starts with the permanent clients, which must be the same at all replicas.</summary>
     public ClientRegister(IEnumerable<(ClientId Client, string Name)> permanent) => SetPermanent(permanent);
+
+    public static string OnlyPermanentClients => new BuiltInError("sender-not-permanent").ToString();
 
     public string Name => $"{IClientList.ServiceName}/1";
 
@@ -176,7 +177,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
 
         var by = $"{context.Client}";
         if (Find(by) is not { MayChange: true } sender)
-            throw new OperationRejectedException(OnlyPermanentClients);
+            throw BuiltInError.Reject("sender-not-permanent");
         if (command is AllowClient allow)
             Allow(allow, sender, result);
         else if (command is RemoveClient former)
@@ -186,7 +187,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
         if (Decode(operation) is not ListClients(var after, var isInherited))
-            throw new OperationRejectedException("Only listing is a query.");
+            throw BuiltInError.Reject("list-command-not-read-only");
         var entries = _store
             .Scan(new(isInherited ? InheritedKeyOf(after) : Encoding.UTF8.GetBytes(after), null))
             .TakeWhile(row => IsInherited(row) == isInherited)
@@ -225,13 +226,13 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     {
         var client = new ListedEntry(command.Client, command.Name, By: sender.Client);
         if (!TryParse(client.Client, out var id))
-            throw new OperationRejectedException("A client's id has 32 hexadecimal digits, in lower case.");
+            throw BuiltInError.Reject("client-id-malformed");
         if (!Domain.IsRole(client.Name))
-            throw new OperationRejectedException($"A client's name has {Domain.RoleRule}.");
+            throw BuiltInError.Reject("listed-name-malformed");
         var isNew = FindOwn(client.Client, client.By) is null;
         var limit = MaxClients / _allowedCounts.Count;
         if (isNew && _allowedCounts[client.By] >= limit)
-            throw new OperationRejectedException($"You have allowed {limit} clients, which is the limit.");
+            throw BuiltInError.Reject("too-many-clients", limit);
         if (isNew && RequiresConsent)
         {
             Steps += Work.OfMemberSignature;
@@ -266,11 +267,11 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     private ListedEntry? FindOwn(string client, string by) =>
         Find(client) switch
         {
-            { MayChange: true } permanent => throw new OperationRejectedException(
-                $"{permanent.Name} is in the cluster file, and stays on the list."
-            ),
-            { } other when other.By != by => throw new OperationRejectedException(
-                $"{other.Name} was allowed by {Find(other.By)?.Name}, and only that client can change this."
+            { MayChange: true } permanent => throw BuiltInError.Reject("client-permanent", permanent.Name),
+            { } other when other.By != by => throw BuiltInError.Reject(
+                "client-of-other-owner",
+                other.Name,
+                Find(other.By)?.Name
             ),
             var own => own,
         };

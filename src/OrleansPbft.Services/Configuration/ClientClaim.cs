@@ -40,12 +40,12 @@ internal readonly record struct ClientClaim(string Holder, ClientId Client)
                 byClaim[claim].FirstOrDefault() is not { } proof
                 || !SigningInput.Possession(claim.Holder).IsSignedBy(proof.Key, proof.Signature)
             )
-                throw new InvalidDataException(claim.DescribeMissingProof());
+                throw ConfigurationRules.Invalid(claim.DescribeMissingProof());
         }
     }
 
-    private string DescribeMissingProof() =>
+    private BuiltInError DescribeMissingProof() =>
         Domain.In(Holder) is { } domain
-            ? $"Nothing proves that the authority of {domain} holds the key {Client}. Its holder runs 'pbft keys consent FILE {domain} --authority'. Give the result in place of the id."
-            : $"Nothing proves that {Holder} holds the key {Client}. Give the line that 'pbft keys client' has printed, unchanged.";
+            ? new("authority-key-not-proven", domain, Client)
+            : new("client-key-not-proven", Holder, Client);
 }

@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
+using static OrleansPbft.Services.ConfigurationRules;
 
 namespace OrleansPbft.Services;
 
@@ -36,17 +37,14 @@ internal sealed class ClusterConfiguration
     /// <exception cref="InvalidDataException">A setting is missing, unknown or invalid.</exception>
     public ClusterConfiguration(ConfigurationChanges settings)
     {
-        Require(settings.Length <= MaxLength, $"A configuration has at most {MaxLength} characters.");
-        Require(!settings.Values.ContainsValue(null), "A setting has no value.");
+        Require(settings.Length <= MaxLength, "configuration-too-long", MaxLength);
+        Require(!settings.Values.ContainsValue(null), "setting-without-value");
         Settings = settings.Values!;
         (Digest, Length) = (settings.Digest, settings.Length);
         Epoch = Number(Setting.Epoch);
         Members = ReadMembers();
         Service = Text(Setting.Service);
-        Require(
-            Service.Length is > 0 and <= MaxServiceLength,
-            $"The services' names must have 1 to {MaxServiceLength} characters."
-        );
+        Require(Service.Length is > 0 and <= MaxServiceLength, "service-names-invalid", MaxServiceLength);
         Options = ReadOptions();
         Clients = ReadClients();
         RoleAuthority = ReadRoleAuthority();
@@ -61,7 +59,8 @@ internal sealed class ClusterConfiguration
             Recovered = new(new(Number(Setting.RecoveredSequence)), DigestIn(Setting.RecoveredState));
             Require(
                 Recovered.Sequence.Value > 0 && Recovered.Sequence.Value % Options.CheckpointInterval == 0,
-                $"{Setting.RecoveredSequence} must be a multiple of CheckpointInterval."
+                "recovered-sequence-invalid",
+                Setting.RecoveredSequence
             );
         }
 
@@ -72,7 +71,7 @@ internal sealed class ClusterConfiguration
             Options.FormatVersion <= FormatVersions.Newest
             && Settings.Keys.FirstOrDefault(name => !_read.Contains(name)) is { } unknown
         )
-            throw new InvalidDataException($"'{unknown}' is not a setting of this cluster.");
+            throw Invalid("setting-unknown", unknown);
     }
 
     /// <summary>All settings, by name.</summary>
@@ -244,19 +243,21 @@ internal sealed class ClusterConfiguration
 
     private static string Format(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    private static void Require(bool holds, string problem)
+    private static void Require(bool holds, string code, params object?[] arguments)
     {
         if (!holds)
-            throw new InvalidDataException(problem);
+            throw Invalid(code, arguments);
     }
 
     private ImmutableArray<Member> ReadMembers()
     {
         var names = Text(Setting.Members).Split(',');
-        Require(names.All(IClientList.IsName), $"A member's name has {IClientList.NameRule}.");
+        Require(names.All(IClientList.IsName), "member-name-malformed");
         Require(
             names.Length is 1 or (>= 4 and <= ClusterSize.MaxReplicas),
-            $"A cluster has 4 to {ClusterSize.MaxReplicas} members, or 1 for development, but not {names.Length}."
+            "member-count-invalid",
+            ClusterSize.MaxReplicas,
+            names.Length
         );
         ImmutableArray<Member> members =
         [
@@ -268,13 +269,13 @@ internal sealed class ClusterConfiguration
                 KeyIn(Setting.VotingKeyOf(name))
             )),
         ];
-        RequireDistinct(names, static name => $"Two members have the name {name}.");
+        RequireDistinct(names, static name => new("member-name-duplicate", name));
         RequireDistinct(members.Select(static member => member.Address), static address =>
-            $"Two members have the address {address}."
+            new("member-address-duplicate", address)
         );
         // If two members shared a key, the holder of that key would have two votes.
         RequireDistinct(members.SelectMany(static member => member.Keys), static key =>
-            $"The key {key.Fingerprint} is used twice."
+            new("member-key-duplicate", key.Fingerprint)
         );
         return members;
     }
@@ -318,9 +319,8 @@ internal sealed class ClusterConfiguration
             new(Members.Length),
             [.. AgreedParameters.Names.Select(name => ReadOption(Setting.Option + name))]
         );
-        var problems = options.Problems();
-        Require(problems.Count == 0, string.Join(' ', problems));
-        return options;
+        var errors = options.ErrorsOfAgreedOptions();
+        return errors.Count == 0 ? options : throw Invalid(BuiltInError.Join(errors));
     }
 
     private ImmutableArray<ListedClient> ReadClients()
@@ -329,12 +329,9 @@ internal sealed class ClusterConfiguration
         [
             .. Named(Setting.Client).Keys.Select(name => new ListedClient(KeyIn(name), name[Setting.Client.Length..])),
         ];
-        Require(
-            clients.All(static client => IClientList.IsName(client.Name)),
-            $"A client's name has {IClientList.NameRule}."
-        );
+        Require(clients.All(static client => IClientList.IsName(client.Name)), "client-name-malformed");
         RequireDistinct(clients.Select(static client => client.Key), static key =>
-            $"Two clients have the key {key.Fingerprint}."
+            new("client-key-duplicate", key.Fingerprint)
         );
         return clients;
     }
@@ -342,7 +339,7 @@ internal sealed class ClusterConfiguration
     /// <remarks>A recovered cluster may adopt a build that still has a type, so that approval holds only for its program.</remarks>
     private RemovalConsent ReadRemovals()
     {
-        Require(!Settings.ContainsKey(Setting.Removal + "*"), "The members approve each removal by its name.");
+        Require(!Settings.ContainsKey(Setting.Removal + "*"), "removal-without-name");
         return new(
             from setting in Named(Setting.Removal)
             let name = setting.Key[Setting.Removal.Length..]
@@ -363,11 +360,11 @@ internal sealed class ClusterConfiguration
         }
         catch (FormatException wrong)
         {
-            throw new InvalidDataException($"Role authorities must be client ids, or domains. {wrong.Message}", wrong);
+            throw Invalid(BuiltInError.Join([new BuiltInError("role-authority-invalid"), BuiltInError.Of(wrong)]));
         }
 
         foreach (var (name, canonical) in authority.Settings)
-            Require(Text(name) == canonical, $"{name} must be spelled '{canonical}'.");
+            Require(Text(name) == canonical, "setting-misspelled", name, canonical);
         foreach (var domain in authority.Domains)
             RequireOwner(domain);
         return authority;
@@ -377,7 +374,8 @@ internal sealed class ClusterConfiguration
     {
         Require(
             domain.Member is { } owner && (Find(owner) is not null || domain is { Keys: [], Roles: [] }),
-            $"The domain {domain.Name} can have keys and roles only while it belongs to a member. Give a new domain member=NAME."
+            "domain-without-member",
+            domain.Name
         );
         // A consent names an organisation, so one name must not stand for two.
         var others = Clients
@@ -387,7 +385,9 @@ internal sealed class ClusterConfiguration
             .Where(name => name != domain.Member);
         Require(
             !others.Contains(domain.Name, StringComparer.OrdinalIgnoreCase),
-            $"The domain {domain.Name} belongs to {domain.Member}, so no other member or client can have that name."
+            "domain-name-taken",
+            domain.Name,
+            domain.Member
         );
     }
 
@@ -398,10 +398,7 @@ internal sealed class ClusterConfiguration
         if (Epoch == 0)
             return new(keys, Digest) { Identities = identities };
         DigestIn(Setting.Previous);
-        Require(
-            ClientId.TryParse(Text(Setting.Cluster), out var cluster),
-            $"{Setting.Cluster} must have 32 hexadecimal digits."
-        );
+        Require(ClientId.TryParse(Text(Setting.Cluster), out var cluster), "cluster-id-malformed", Setting.Cluster);
         return new(keys, Digest)
         {
             Identities = identities,
@@ -410,20 +407,20 @@ internal sealed class ClusterConfiguration
         };
     }
 
-    private static void RequireDistinct<T>(IEnumerable<T> values, Func<T, string> problem)
+    private static void RequireDistinct<T>(IEnumerable<T> values, Func<T, BuiltInError> problem)
     {
         HashSet<T> seen = [];
         foreach (var value in values)
         {
             if (!seen.Add(value))
-                throw new InvalidDataException(problem(value));
+                throw Invalid(problem(value));
         }
     }
 
     private string Text(string name)
     {
         _read.Add(name);
-        return Settings.GetValueOrDefault(name) ?? throw new InvalidDataException($"The setting {name} is missing.");
+        return Settings.GetValueOrDefault(name) ?? throw Invalid("setting-missing", name);
     }
 
     private ImmutableSortedDictionary<string, string> Named(string prefix) =>
@@ -436,12 +433,12 @@ internal sealed class ClusterConfiguration
         && number <= WireLimits.MaxNumber
         && Format(number) == Text(name)
             ? number
-            : throw new InvalidDataException($"{name} ('{Text(name)}') must be a number.");
+            : throw Invalid("number-malformed", name, Text(name));
 
     private Digest DigestIn(string name) =>
         Digest.TryParse(Text(name), out var digest) && digest.ToHex() == Text(name)
             ? digest
-            : throw new InvalidDataException($"{name} must have 64 hexadecimal digits.");
+            : throw Invalid("digest-malformed", name);
 
     private ImmutableArray<ClientId> IdsIn(string name)
     {
@@ -449,20 +446,17 @@ internal sealed class ClusterConfiguration
         [
             .. Text(name).Split(',').Select(static text => ClientId.TryParse(text, out var id) ? id : default),
         ];
-        Require(
-            string.Join(',', ids.Distinct().Order()) == Text(name),
-            $"{name} must have client ids in lower case, with commas, ascending."
-        );
+        Require(string.Join(',', ids.Distinct().Order()) == Text(name), "client-ids-malformed", name);
         return ids;
     }
 
     private PublicKey KeyIn(string name) =>
         PublicKey.TryParse(Text(name), out var key) && key.ToString() == Text(name) && key.IsValid()
             ? key
-            : throw new InvalidDataException($"{name} is not a P-256 public key in 128 hexadecimal digits.");
+            : throw Invalid("public-key-malformed", name);
 
     private ReplicaAddress AddressIn(string name) =>
         ReplicaAddress.TryParse(Text(name), out var address) && address.ToString() == Text(name)
             ? address
-            : throw new InvalidDataException($"{name} ('{Text(name)}') must be host:port, such as example.org:7000.");
+            : throw Invalid("address-malformed", name, Text(name));
 }

@@ -172,7 +172,9 @@ internal sealed record DeclareProgram(string Member, ConfigurationChanges Progra
 /// <summary>The record that the configuration service keeps for each member.</summary>
 /// <param name="Proposals">How many proposals the member has made.</param>
 /// <param name="Open">The member's open proposal, or null.</param>
-/// <param name="Outcome">How the member's last proposal ended, such as "took effect in epoch 3".</param>
+/// <param name="Outcome">
+/// How the member's last proposal ended: a <see cref="BuiltInError"/>'s code and any epoch, such as "proposal-stale 3".
+/// </param>
 /// <param name="Renewals">
 /// When the member last replaced its voting key, in microseconds of agreed time, the oldest first.
 /// </param>
@@ -199,11 +201,22 @@ internal sealed record MemberRecord(
     [JsonIgnore]
     public string NextProposal => $"{Name}-{Proposals + 1}";
 
+    /// <summary>The <see cref="Outcome"/> for people, such as "took effect in epoch 3". It is never stored.</summary>
+    [JsonIgnore]
+    public string? OutcomeText =>
+        Outcome?.Split(' ') switch
+        {
+            ["proposal-withdrawn"] => "was withdrawn",
+            ["proposal-took-effect", var epoch] => $"took effect in epoch {epoch}",
+            ["proposal-stale", var epoch] => $"became stale with epoch {epoch}",
+            _ => Outcome,
+        };
+
     /// <summary>Says what became of a proposal that is not open, as far as its proposer's record knows.</summary>
-    public static string WhyNotOpen(MemberRecord? record, string id) =>
-        record?.Outcome is { } outcome && id == $"{record.Name}-{record.Proposals}"
-            ? $"The proposal {id} {outcome}."
-            : "There is no open proposal with this id.";
+    public static BuiltInError WhyNotOpen(MemberRecord? record, string id) =>
+        record?.Outcome?.Split(' ') is { } outcome && id == $"{record.Name}-{record.Proposals}"
+            ? new(outcome[0], [id, .. outcome.Skip(1)])
+            : new("proposal-unknown");
 
     /// <exception cref="JsonException">The bytes are not a valid record.</exception>
     public static MemberRecord Decode(ReadOnlySpan<byte> json) =>
@@ -212,13 +225,13 @@ internal sealed record MemberRecord(
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, EpochJson.Default.MemberRecord);
 
     /// <summary>Says why the member cannot replace its voting key now; null if it can.</summary>
-    public string? FindRenewalObstacle(Instant now)
+    public BuiltInError? FindRenewalObstacle(Instant now)
     {
         if (Renewals.Length < RenewVotingKey.MaxPerDay)
             return null;
         var free = new Instant(Renewals[0]).Plus(TimeSpan.FromDays(1));
         return now < free
-            ? $"{Name} has replaced its voting key {RenewVotingKey.MaxPerDay} times within a day, and can do so again at {free.ToDateTimeOffset():u}."
+            ? new("too-many-renewals", Name, RenewVotingKey.MaxPerDay, $"{free.ToDateTimeOffset():u}")
             : null;
     }
 }

@@ -59,15 +59,15 @@ internal static class ConfigurationRules
     public static ClusterConfiguration Check(ClusterConfiguration current, ConfigurationChanges changes)
     {
         if (changes.Length > MaxChangesLength)
-            throw new InvalidDataException($"A proposal has at most {MaxChangesLength} characters. Make several.");
+            throw Invalid("proposal-too-long", MaxChangesLength);
         if (changes.Values.All(change => current.Settings.GetValueOrDefault(change.Key) == change.Value))
-            throw new InvalidDataException("The proposal changes nothing.");
+            throw Invalid("proposal-empty");
         if (Array.Find(Fixed, changes.Values.ContainsKey) is { } name)
-            throw new InvalidDataException($"{name} cannot change.");
+            throw Invalid("setting-fixed", name);
         // A proposal must not restate a current value. If a proposal restated a voting key, and the member replaced
         // that key while the proposal was open, the proposal would reinstate the retired key.
         if (current.FindRedundant(changes) is { } redundant)
-            throw new InvalidDataException($"{redundant} does not change. Leave it out.");
+            throw Invalid("setting-unchanged", redundant);
         // FormatVersion selects the version of the message and storage formats. It must be raised by itself, and that
         // is checked before the next configuration is parsed. Builds that know the next version may parse other
         // settings differently from older builds, and all replicas must reach the same decision.
@@ -76,34 +76,35 @@ internal static class ConfigurationRules
             changes.Values.TryGetValue(Setting.FormatVersion, out var version)
             && (version != raised || changes.Values.Count > 1)
         )
-            throw new InvalidDataException(
-                $"FormatVersion can only be raised to {raised}, in a proposal that changes nothing else."
-            );
+            throw Invalid("format-version-invalid", raised);
         var next = current.Next(changes);
-        return (FindProblem(current, next) ?? FindTakeover(current, next)) is { } problem
-            ? throw new InvalidDataException(problem)
-            : next;
+        return (FindProblem(current, next) ?? FindTakeover(current, next)) is { } error ? throw Invalid(error) : next;
     }
 
-    private static string? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
+    /// <summary>Makes the exception for a configuration, or for a change of it, that is not allowed.</summary>
+    public static InvalidDataException Invalid(BuiltInError error) =>
+        error.AttachTo(new InvalidDataException(error.ToString()));
+
+    public static InvalidDataException Invalid(string code, params object?[] arguments) =>
+        Invalid(new BuiltInError(code, arguments));
+
+    private static BuiltInError? FindProblem(ClusterConfiguration current, ClusterConfiguration next)
     {
         var (before, after) = (AgreedParameters.ValuesOf(current.Options), AgreedParameters.ValuesOf(next.Options));
         var lowered = AgreedParameters.Names.Where((_, i) => after[i] < before[i]);
         if (lowered.FirstOrDefault(OnlyRaised.Contains) is { } name)
-            return $"{name} can only be raised, because sessions and requests may need what it allows now.";
+            return new("option-lowered", name);
         if (next.Options.LedgerMiB > 0 != current.Options.LedgerMiB > 0)
-            return "Whether a cluster keeps a ledger is decided when it is founded. LedgerMiB cannot change from or to 0.";
+            return new("ledger-fixed");
         if (next.Access != current.Access)
-            return current.Access == AccessMode.Open
-                ? "This cluster serves all clients, so it has no list."
-                : "The last client cannot be removed.";
+            return current.Access == AccessMode.Open ? new("no-access-list") : new("last-client-removed");
         var removedClients = current
             .Clients.Select(static client => client.Name)
             .Except(next.Clients.Select(static client => client.Name));
         if (removedClients.FirstOrDefault(client => next.Find(client) is not null) is { } member)
-            return $"The silo of {member} needs its client, to confirm proposals. To replace that key, add another under the same name.";
+            return new("silo-client-removed", member);
         if (!next.Program.ContainsKey(Setting.Program + "protocol"))
-            return "A program names its version of the protocol. 'pbft cluster upgrade propose' makes such a proposal.";
+            return new("program-without-protocol");
 
         // A quorum signs the epoch's final checkpoint, so at least quorum - f correct replicas have the final state.
         // Enough members must stay to include one of those replicas, or the state could be lost. The staying members
@@ -111,26 +112,24 @@ internal static class ConfigurationRules
         var size = current.Membership.Cluster;
         var needed = Math.Max(size.Replicas - (size.Quorum - size.MaxFaulty) + 1, next.Membership.Cluster.Quorum);
         var staying = Staying(current, next).Length;
-        return staying >= needed
-            ? null
-            : $"Only {staying} members would stay as they are, and {needed} must, to pass on the state and to form a quorum. Change fewer members at a time.";
+        return staying >= needed ? null : new("too-few-members-stay", staying, needed);
     }
 
     /// <summary>Finds a change that would give one organisation's names, and so their rights, to another.</summary>
-    private static string? FindTakeover(ClusterConfiguration current, ClusterConfiguration next)
+    private static BuiltInError? FindTakeover(ClusterConfiguration current, ClusterConfiguration next)
     {
         if (next.RoleAuthority.Unconfined.IsEmpty != current.RoleAuthority.Unconfined.IsEmpty)
-            return $"Whether a cluster has a role authority without a domain is decided when it is founded. Write a domain as {RoleAuthorityList.Example}.";
+            return new("role-authority-fixed");
         foreach (var domain in current.RoleAuthority.Domains)
         {
             var owner = domain.Member!;
             if (next.RoleAuthority.Find(domain.Name)?.Member != owner)
-                return $"The domain {domain.Name} stays with {owner} for ever. You can take away its keys and roles.";
+                return new("domain-owner-changed", domain.Name, owner);
             if (
                 current.Find(owner) is null
                 && (next.Find(owner) is not null || next.Settings.ContainsKey(Setting.Client + owner))
             )
-                return $"The domain {domain.Name} belongs to a former member {owner}, so nobody can take that name. Choose another.";
+                return new("name-of-former-member", domain.Name, owner);
         }
 
         // The client's key would become that of the member's silo, and its proof does not tell the two apart.
@@ -139,7 +138,7 @@ internal static class ConfigurationRules
                 .Clients.Select(static client => client.Name)
                 .FirstOrDefault(name => current.Find(name) is null && next.Find(name) is not null)
                 is { } taken
-            ? $"The cluster has a client {taken} already. The new member needs another name."
+            ? new("name-of-client", taken)
             : null;
     }
 }

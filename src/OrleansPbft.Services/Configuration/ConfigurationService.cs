@@ -68,7 +68,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     public void Query(ReadOnlySpan<byte> operation, IBufferWriter<byte> result)
     {
         if (Read(operation) is not ReadMember read)
-            throw new OperationRejectedException("Only reading is a query.");
+            throw BuiltInError.Reject("configuration-command-not-read-only");
         result.Write(Load(read.Member).Encode());
     }
 
@@ -98,7 +98,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         {
             State.RollbackTo(before);
             if (failure is InvalidDataException)
-                throw new OperationRejectedException(failure.Message);
+                throw (BuiltInError.Of(failure) ?? new BuiltInError("configuration-invalid")).ToRejection();
             throw;
         }
     }
@@ -124,28 +124,25 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
         {
             // The exception's message may differ between .NET versions, and all replicas must return the same result.
-            throw new OperationRejectedException("This is no command for the configuration.");
+            throw BuiltInError.Reject("configuration-command-malformed");
         }
     }
 
     private static byte[] KeyOf(string kind, string name) => Encoding.UTF8.GetBytes($"{kind}/{name}");
 
-    private static void Require(bool holds, string problem)
+    private static void Require(bool holds, string code, params object?[] arguments)
     {
         if (!holds)
-            throw new OperationRejectedException(problem);
+            throw BuiltInError.Reject(code, arguments);
     }
 
     /// <returns>The member whose record is the result.</returns>
     private string Execute(ConfigurationCommand command, Instant now, out ClusterConfiguration? next)
     {
-        Require(!HasEnded, $"Epoch {current.Epoch} has just ended. Try again.");
+        Require(!HasEnded, "epoch-ended", current.Epoch);
         var member = current.Find(command.Member)
-            ?? throw new OperationRejectedException($"{command.Member} is no member in epoch {current.Epoch}.");
-        Require(
-            IsProgramAgreed || command is DeclareProgram or RenewVotingKey,
-            "The replicas have yet to agree on their program. Start a quorum of silos."
-        );
+            ?? throw BuiltInError.Reject("member-unknown", command.Member, current.Epoch);
+        Require(IsProgramAgreed || command is DeclareProgram or RenewVotingKey, "program-not-declared");
         next = command switch
         {
             Propose propose => Open(member, propose, now),
@@ -159,16 +156,10 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private ClusterConfiguration? Open(Member member, Propose propose, Instant now)
     {
         var record = Load(member.Name);
-        Require(
-            propose.Id == record.NextProposal,
-            $"The proposal is a replay or out of turn: the next one of {member.Name} is {record.NextProposal}."
-        );
-        Require(
-            propose.Epoch == current.Epoch,
-            $"The proposal is stale: it was made for epoch {propose.Epoch}, and this is epoch {current.Epoch}. Make it again."
-        );
+        Require(propose.Id == record.NextProposal, "proposal-out-of-turn", member.Name, record.NextProposal);
+        Require(propose.Epoch == current.Epoch, "proposal-of-other-epoch", propose.Epoch, current.Epoch);
         RequireAdmin(SigningInput.Proposal(current, propose.Id, propose.Changes), member, propose.Signature);
-        Require(record.Open is null, $"{member.Name} has an open proposal already. Withdraw {record.Open?.Id} first.");
+        Require(record.Open is null, "proposal-already-open", member.Name, record.Open?.Id);
         var next = Check(current, propose.Changes);
         RequireNewKeys(next, propose.Proofs);
         RequireNewClients(next, propose.ClientProofs);
@@ -182,19 +173,19 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     {
         var record = Load(ConfigurationProposal.ProposerOf(respond.Id));
         if (record.Open is not { } proposal || proposal.Id != respond.Id)
-            throw new OperationRejectedException(MemberRecord.WhyNotOpen(record, respond.Id));
+            throw MemberRecord.WhyNotOpen(record, respond.Id).ToRejection();
         if (respond.Response == ProposalResponse.Ready)
             return Update(record, CountReady(member, proposal, respond.Signature, now));
         RequireAdmin(Respond.Statement(current, proposal, respond.Response), member, respond.Signature);
         if (respond.Response == ProposalResponse.Approve)
         {
-            Require(!proposal.Approvals.Contains(member.Name), $"{member.Name} has approved {proposal.Id} already.");
+            Require(!proposal.Approvals.Contains(member.Name), "proposal-already-approved", member.Name, proposal.Id);
             var approved = proposal with { Approvals = [.. proposal.Approvals, member.Name] };
             return Update(record, approved.BeginRound(current, now));
         }
 
-        Require(member.Name == record.Name, $"Only {record.Name} can withdraw {proposal.Id}.");
-        Close(record, "was withdrawn");
+        Require(member.Name == record.Name, "not-proposer", record.Name, proposal.Id);
+        Close(record, "proposal-withdrawn");
         return null;
     }
 
@@ -211,8 +202,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     )
     {
         if (proposal.Round is not { } round)
-            throw new OperationRejectedException($"A silo can be ready for {proposal.Id} only once it is approved.");
-        Require(!proposal.Ready.Contains(member.Name), $"The silo of {member.Name} is ready already.");
+            throw BuiltInError.Reject("proposal-not-approved", proposal.Id);
+        Require(!proposal.Ready.Contains(member.Name), "silo-already-ready", member.Name);
         var identity = PublicKey.TryParse(
             proposal.Changes.Values.GetValueOrDefault(Setting.IdentityKeyOf(member.Name)),
             out var key
@@ -221,7 +212,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
             : member.IdentityKey;
         Require(
             IsSigned(SigningInput.Ready(current, proposal), identity, signature),
-            $"This is not signed for this round with the identity key that {member.Name} is to have."
+            "readiness-not-signed",
+            member.Name
         );
         return now > new Instant(round).Plus(ConfigurationProposal.RoundLength)
             ? proposal.BeginRound(current, now)
@@ -247,7 +239,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         foreach (var open in WithOpenProposals())
             Close(
                 open,
-                $"{(open.Name == record.Name ? "took effect in" : "became stale with")} epoch {current.Epoch + 1}"
+                $"{(open.Name == record.Name ? "proposal-took-effect" : "proposal-stale")} {current.Epoch + 1}"
             );
         return End(proposal.Changes, Check(current, proposal.Changes));
     }
@@ -257,20 +249,17 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     /// </summary>
     private ClusterConfiguration Renew(Member member, RenewVotingKey renew, Instant now)
     {
-        Require(
-            renew.Epoch == current.Epoch,
-            $"The request was made for epoch {renew.Epoch}, and this is epoch {current.Epoch}. Make it again."
-        );
+        Require(renew.Epoch == current.Epoch, "renewal-of-other-epoch", renew.Epoch, current.Epoch);
         Require(
             renew.Time <= now.Microseconds && renew.Time >= now.Plus(-RenewVotingKey.Lifetime).Microseconds,
-            "The request has expired. Make it again."
+            "renewal-expired"
         );
         RequireAdmin(SigningInput.Renewal(current, renew.Next.Key, renew.Time), member, renew.Signature);
-        Require(PublicKey.TryParse(renew.Next.Key, out var key), "The key is malformed.");
-        Require(key != member.VotingKey, $"{member.Name} has this voting key already.");
+        Require(PublicKey.TryParse(renew.Next.Key, out var key), "voting-key-malformed");
+        Require(key != member.VotingKey, "voting-key-unchanged", member.Name);
         var record = Load(member.Name);
         if (record.FindRenewalObstacle(now) is { } obstacle)
-            throw new OperationRejectedException(obstacle);
+            throw obstacle.ToRejection();
 
         var changes = ConfigurationChanges.Of([new(Setting.VotingKeyOf(member.Name), key.ToString())]);
         ChargeConfiguration(changes);
@@ -296,13 +285,13 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         }
         catch (InvalidDataException)
         {
-            Close(record, $"became stale with epoch {next.Epoch}");
+            Close(record, $"proposal-stale {next.Epoch}");
         }
     }
 
     private ClusterConfiguration? Declare(Member member, DeclareProgram declare)
     {
-        Require(!IsProgramAgreed, "The program is agreed already. 'pbft cluster upgrade' changes it.");
+        Require(!IsProgramAgreed, "program-already-agreed");
         var record = Load(member.Name);
         Require(
             IsSigned(
@@ -310,11 +299,12 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
                 member.IdentityKey,
                 declare.Signature
             ),
-            $"This is a replay, or not signed with the identity key of {member.Name}."
+            "declaration-not-signed",
+            member.Name
         );
         Require(
             declare.Program.Values.Keys.All(static name => name.StartsWith(Setting.Program, StringComparison.Ordinal)),
-            "This is no program."
+            "program-malformed"
         );
         var (next, digest) = (Check(current, declare.Program), declare.Program.Digest.ToHex());
         Write(record with { Program = digest, Declarations = record.Declarations + 1 });
@@ -352,11 +342,14 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
                 Require(
                     State.Get(KeyOf("retired", key.Fingerprint)) is null
                         && !current.Members.Any(other => other.Keys.Contains(key)),
-                    $"The key {key.Fingerprint} was used before. Make a new one."
+                    "key-used-before",
+                    key.Fingerprint
                 );
                 Require(
                     IsSigned(SigningInput.Possession(member.Name), key, proofs.GetValueOrDefault(key.Fingerprint)),
-                    $"Nothing proves that {member.Name} holds the key {key.Fingerprint}."
+                    "member-key-not-proven",
+                    member.Name,
+                    key.Fingerprint
                 );
             }
         }
@@ -367,7 +360,8 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
         var claims = ClientClaim.In(next).Except(ClientClaim.In(current)).ToArray();
         Require(
             Math.Max(claims.Length, proofs?.Length ?? 0) <= ClientClaim.MaxInProposal,
-            $"A proposal adds at most {ClientClaim.MaxInProposal} keys of clients and authorities. Make several."
+            "too-many-new-keys",
+            ClientClaim.MaxInProposal
         );
         Steps += Work.OfMemberSignature * claims.Length;
         ClientClaim.RequireProofs(claims, proofs);
@@ -377,14 +371,11 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private void RequireInherited(IEnumerable<ClientId> keys)
     {
         foreach (var key in keys)
-            Require(clients?.IsInherited(key) == true, $"{key} is no inherited key. 'pbft keys list' shows those.");
+            Require(clients?.IsInherited(key) == true, "key-not-inherited", key);
     }
 
     private void RequireAdmin(SigningInput statement, Member member, byte[] signature) =>
-        Require(
-            IsSigned(statement, member.AdminKey, signature),
-            $"This is not signed with the administrator's key that {member.Name} has in epoch {current.Epoch}."
-        );
+        Require(IsSigned(statement, member.AdminKey, signature), "command-not-signed", member.Name, current.Epoch);
 
     private bool IsSigned(SigningInput statement, PublicKey key, byte[]? signature)
     {

@@ -48,15 +48,15 @@ internal sealed record Domain(string Name)
                 {
                     Member = value,
                 }
-                : throw new FormatException($"A member's name has {IClientList.NameRule}."),
+                : throw BuiltInError.Malformed("member-name-malformed"),
             "keys" => this with { Keys = RoleAuthorityList.ParseKeys(value) },
             "roles" => value.Split(',', StringSplitOptions.RemoveEmptyEntries) is var roles && roles.All(IsRole)
                 ? this with
                 {
                     Roles = [.. roles.Distinct().Order(StringComparer.Ordinal)],
                 }
-                : throw new FormatException($"A role has {RoleRule}."),
-            _ => throw new FormatException($"A domain has keys, roles and a member, but no '{field}'."),
+                : throw BuiltInError.Malformed("role-malformed"),
+            _ => throw BuiltInError.Malformed("domain-field-unknown", field),
         };
 
     /// <summary>True if a member or a permanent client of this name is part of the domain's organisation.</summary>

@@ -12,7 +12,7 @@ namespace OrleansPbft;
 /// <example>
 /// <code>
 /// var text = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "ada@bank").ToString(); // Ada sends this to her bank
-/// await authority.EnrollAsync(KeyConsent.Parse(text), "ada@bank", ["teller"]);
+/// await authority.EnrollClientAsync(KeyConsent.Parse(text), "ada@bank", ["teller"]);
 /// </code>
 /// </example>
 public sealed class KeyConsent
@@ -97,9 +97,6 @@ public sealed class KeyConsent
             || consent.Client != client
             || !SigningInput.Consent(name).IsSignedBy(consent._signed.Key, consent._signed.Signature)
         )
-            throw new OperationRejectedException(
-                $"The key {client} has not consented to {name}. Its holder runs 'pbft keys consent FILE {name}', or KeyConsent.Create. "
-                    + "Give the result to the console in place of the client, or to EnrollAsync."
-            );
+            throw BuiltInError.Reject("consent-missing", client, name);
     }
 }

@@ -32,11 +32,11 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
         Domains = [.. domains.OrderBy(static domain => domain.Name, StringComparer.Ordinal)];
         _byName = Domains.ToDictionary(static domain => domain.Name);
         if (Domains.FirstOrDefault(static domain => !Domain.IsName(domain.Name)) is { } malformed)
-            throw new FormatException($"'{malformed.Name}' is not a domain, which has {Domain.NameRule}.");
+            throw BuiltInError.Malformed("domain-name-malformed", malformed.Name);
         if (HasDomains && !Unconfined.IsEmpty)
-            throw new FormatException("Either all role authorities of a cluster have a domain, or none has.");
+            throw BuiltInError.Malformed("domains-incomplete");
         if (this.GroupBy(static key => key).FirstOrDefault(static same => same.Count() > 1) is { } shared)
-            throw new FormatException($"The key {shared.Key} is in two domains. Give each domain a key of its own.");
+            throw BuiltInError.Malformed("domain-key-duplicate", shared.Key);
     }
 
     /// <summary>The keys that may give any name and any role, in ascending order.</summary>
@@ -168,8 +168,5 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     private static ClientId ParseKey(string text) =>
         ClientId.TryParse(text, out var id)
             ? id
-            : SignedName.TryParse(text)?.Key.ClientId
-                ?? throw new FormatException(
-                    $"'{text}' is not a client id, which has 32 hexadecimal digits. 'pbft keys id FILE' prints the id of a key file."
-                );
+            : SignedName.TryParse(text)?.Key.ClientId ?? throw BuiltInError.Malformed("authority-id-malformed", text);
 }

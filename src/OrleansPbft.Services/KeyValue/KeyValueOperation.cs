@@ -32,7 +32,7 @@ public static class KeyValueOperation
     /// <summary>Encodes an operation that reads one entry.</summary>
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
     /// <returns>
-    /// The operation, whose outcome is <see cref="KeyValueOutcome.Found"/> or <see cref="KeyValueOutcome.NotFound"/>.
+    /// The operation, whose outcome is <see cref="KeyValueStatus.Found"/> or <see cref="KeyValueStatus.NotFound"/>.
     /// </returns>
     /// <exception cref="ArgumentException">
     /// The key is null, or longer than the 65,535 bytes that the format can hold.
@@ -46,8 +46,8 @@ public static class KeyValueOperation
     /// The version that the entry must have. 0 requires that the key does not exist. Null writes unconditionally.
     /// </param>
     /// <returns>
-    /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/> or
-    /// <see cref="KeyValueOutcome.VersionMismatch"/>.
+    /// The operation, whose outcome is <see cref="KeyValueStatus.Written"/> or
+    /// <see cref="KeyValueStatus.VersionMismatch"/>.
     /// </returns>
     /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Put(string key, ReadOnlySpan<byte> value, long? ifVersion = null)
@@ -63,8 +63,8 @@ public static class KeyValueOperation
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
     /// <param name="ifVersion">The version that the entry must have. Null deletes unconditionally.</param>
     /// <returns>
-    /// The operation, whose outcome is <see cref="KeyValueOutcome.Deleted"/>, <see cref="KeyValueOutcome.NotFound"/> or
-    /// <see cref="KeyValueOutcome.VersionMismatch"/>.
+    /// The operation, whose outcome is <see cref="KeyValueStatus.Deleted"/>, <see cref="KeyValueStatus.NotFound"/> or
+    /// <see cref="KeyValueStatus.VersionMismatch"/>.
     /// </returns>
     /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Delete(string key, long? ifVersion = null)
@@ -80,8 +80,8 @@ public static class KeyValueOperation
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
     /// <param name="by">The amount to add, which may be negative.</param>
     /// <returns>
-    /// The operation, whose outcome is <see cref="KeyValueOutcome.Written"/>, <see cref="KeyValueOutcome.NotANumber"/>
-    /// or <see cref="KeyValueOutcome.Overflow"/>.
+    /// The operation, whose outcome is <see cref="KeyValueStatus.Written"/>, <see cref="KeyValueStatus.NotANumber"/>
+    /// or <see cref="KeyValueStatus.Overflow"/>.
     /// </returns>
     /// <inheritdoc cref="Get" path="/exception"/>
     public static byte[] Increment(string key, long by = 1)
@@ -97,7 +97,7 @@ public static class KeyValueOperation
     /// <param name="limit">
     /// The maximum number of entries, 1 to 1,000.
     /// </param>
-    /// <returns>The operation, whose outcome is <see cref="KeyValueOutcome.Range"/>.</returns>
+    /// <returns>The operation, whose outcome is <see cref="KeyValueStatus.Range"/>.</returns>
     /// <exception cref="ArgumentException">
     /// The prefix is null, or either string has more than 65,535 bytes in UTF-8.
     /// </exception>

@@ -8,7 +8,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft;
 
 /// <summary>What happened to an operation of the key-value store.</summary>
-public enum KeyValueOutcome : byte
+public enum KeyValueStatus : byte
 {
     /// <summary>The default value, which the store never returns.</summary>
     None = 0,
@@ -46,20 +46,34 @@ public enum KeyValueOutcome : byte
 }
 
 /// <summary>One entry in the result of a range read.</summary>
-/// <param name="Key">The entry's key.</param>
-/// <param name="Value">The entry's value.</param>
-/// <param name="Version">The entry's version, which a conditional write can pass as <c>ifVersion</c>.</param>
-public sealed record KeyValueItem(string Key, ReadOnlyMemory<byte> Value, long Version);
+public sealed record KeyValueItem
+{
+    internal KeyValueItem(string key, ReadOnlyMemory<byte> value, long version)
+    {
+        Key = key;
+        Value = value;
+        Version = version;
+    }
+
+    /// <summary>The entry's key.</summary>
+    public string Key { get; }
+
+    /// <summary>The entry's value.</summary>
+    public ReadOnlyMemory<byte> Value { get; }
+
+    /// <summary>The entry's version, which a conditional write can pass as <c>ifVersion</c>.</summary>
+    public long Version { get; }
+}
 
 /// <summary>A decoded result of the key-value store.</summary>
 public sealed class KeyValueResult
 {
     internal const int ItemHeaderBytes = sizeof(ushort) + sizeof(long) + sizeof(uint);
 
-    private KeyValueResult(KeyValueOutcome outcome) => Outcome = outcome;
+    private KeyValueResult(KeyValueStatus status) => Status = status;
 
-    /// <summary>The outcome of the operation, which determines the meaning of the other properties.</summary>
-    public KeyValueOutcome Outcome { get; }
+    /// <summary>What happened, which determines the meaning of the other properties.</summary>
+    public KeyValueStatus Status { get; }
 
     /// <summary>
     /// The entry's version after the operation or, after a deletion, the version that the entry had. 0 if there was no
@@ -82,41 +96,41 @@ public sealed class KeyValueResult
 
     /// <summary>Formats the result for display.</summary>
     /// <returns>
-    /// The value that was read, the sum of an increment, a line for each entry of a range, or else the outcome's name.
+    /// The value that was read, the sum of an increment, a line for each entry of a range, or else the status.
     /// </returns>
     public override string ToString() =>
-        Outcome switch
+        Status switch
         {
-            KeyValueOutcome.Range => string.Join('\n', Items.Select(static item => $"{item.Key} = {Show(item.Value)}")),
-            KeyValueOutcome.Found => Show(Value),
-            KeyValueOutcome.Written when Value.Length > 0 => Show(Value),
-            _ => Outcome.ToString(),
+            KeyValueStatus.Range => string.Join('\n', Items.Select(static item => $"{item.Key} = {Show(item.Value)}")),
+            KeyValueStatus.Found => Show(Value),
+            KeyValueStatus.Written when Value.Length > 0 => Show(Value),
+            _ => Status.ToString(),
         };
 
     private static string Show(ReadOnlyMemory<byte> value) =>
         new OperationResult(ExecutionStatus.Done, value).ToString();
 
-    /// <summary>Reads only the outcome of an encoded result. None if the bytes are not valid.</summary>
-    internal static KeyValueOutcome OutcomeOf(ReadOnlySpan<byte> encoding) =>
-        !encoding.IsEmpty && encoding[0] <= (byte)KeyValueOutcome.Range
-            ? (KeyValueOutcome)encoding[0]
-            : KeyValueOutcome.None;
+    /// <summary>Reads only the status of an encoded result. None if the bytes are not valid.</summary>
+    internal static KeyValueStatus StatusOf(ReadOnlySpan<byte> encoding) =>
+        !encoding.IsEmpty && encoding[0] <= (byte)KeyValueStatus.Range
+            ? (KeyValueStatus)encoding[0]
+            : KeyValueStatus.None;
 
     /// <summary>Reads a result. False if the bytes are not valid.</summary>
     internal static bool TryRead(ReadOnlyMemory<byte> encoding, out KeyValueResult result)
     {
-        result = new(KeyValueOutcome.None);
+        result = new(KeyValueStatus.None);
         var reader = new OperationReader(encoding.Span);
         if (!reader.TryReadByte(out var code))
             return false;
-        var outcome = (KeyValueOutcome)code;
-        if (outcome == KeyValueOutcome.Range)
+        var status = (KeyValueStatus)code;
+        if (status == KeyValueStatus.Range)
             return TryReadRange(encoding, ref reader, ref result);
-        if (outcome is < KeyValueOutcome.Found or > KeyValueOutcome.Overflow)
+        if (status is < KeyValueStatus.Found or > KeyValueStatus.Overflow)
             return false;
         if (!reader.TryReadInt64(out var version) || !reader.TryReadBytes32(out var value) || !reader.IsAtEnd)
             return false;
-        result = new(outcome) { Version = version, Value = LastRead(encoding, reader, value.Length) };
+        result = new(status) { Version = version, Value = LastRead(encoding, reader, value.Length) };
         return true;
     }
 
@@ -144,7 +158,7 @@ public sealed class KeyValueResult
         if (!reader.TryReadByte(out var more) || more > 1 || !reader.IsAtEnd || (more == 1 && count == 0))
             return false;
         var read = items.MoveToImmutable();
-        result = new(KeyValueOutcome.Range) { Items = read, Next = more == 1 ? read[^1].Key : null };
+        result = new(KeyValueStatus.Range) { Items = read, Next = more == 1 ? read[^1].Key : null };
         return true;
     }
 
@@ -156,14 +170,14 @@ public sealed class KeyValueResult
 
     internal static void Write(
         IBufferWriter<byte> writer,
-        KeyValueOutcome outcome,
+        KeyValueStatus status,
         long version,
         ReadOnlySpan<byte> value = default
     )
     {
         var bytes = sizeof(byte) + sizeof(long) + sizeof(uint) + value.Length;
         var span = writer.GetSpan(bytes);
-        span[0] = (byte)outcome;
+        span[0] = (byte)status;
         BinaryPrimitives.WriteInt64LittleEndian(span[1..], version);
         BinaryPrimitives.WriteUInt32LittleEndian(span[9..], (uint)value.Length);
         value.CopyTo(span[13..]);
@@ -173,7 +187,7 @@ public sealed class KeyValueResult
     internal static void WriteRange(IBufferWriter<byte> writer, List<Row> entries, bool more)
     {
         var head = writer.GetSpan(sizeof(byte) + sizeof(uint));
-        head[0] = (byte)KeyValueOutcome.Range;
+        head[0] = (byte)KeyValueStatus.Range;
         BinaryPrimitives.WriteUInt32LittleEndian(head[1..], (uint)entries.Count);
         writer.Advance(sizeof(byte) + sizeof(uint));
         foreach (var entry in entries)

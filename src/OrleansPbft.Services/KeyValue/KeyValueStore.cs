@@ -102,9 +102,9 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
     {
         var reader = new OperationReader(operation);
         if (!reader.TryReadByte(out var code))
-            throw new OperationRejectedException("The operation is empty.");
+            throw BuiltInError.Reject("operation-empty");
         if (!mayWrite && code is not (KeyValueOperation.GetCode or KeyValueOperation.RangeCode))
-            throw new OperationRejectedException("The operation is not read-only.");
+            throw BuiltInError.Reject("operation-not-read-only");
 
         switch (code)
         {
@@ -124,7 +124,7 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
                 Range(ref reader, result);
                 break;
             default:
-                throw new OperationRejectedException($"The operation code {code} is unknown.");
+                throw BuiltInError.Reject("operation-unknown", code);
         }
     }
 
@@ -133,9 +133,9 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
         var key = ReadKey(ref reader);
         RequireEnd(ref reader);
         if (_store.Find(key) is { } entry)
-            KeyValueResult.Write(result, KeyValueOutcome.Found, entry.Version, entry.Value.Span);
+            KeyValueResult.Write(result, KeyValueStatus.Found, entry.Version, entry.Value.Span);
         else
-            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+            KeyValueResult.Write(result, KeyValueStatus.NotFound, 0);
     }
 
     private void Put(ref OperationReader reader, IBufferWriter<byte> result)
@@ -149,9 +149,9 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
 
         var version = _store.Find(key)?.Version ?? 0;
         if (condition is { } expected && expected != version)
-            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+            KeyValueResult.Write(result, KeyValueStatus.VersionMismatch, version);
         else
-            KeyValueResult.Write(result, KeyValueOutcome.Written, _store.Put(key, value).Version);
+            KeyValueResult.Write(result, KeyValueStatus.Written, _store.Put(key, value).Version);
     }
 
     private void Delete(ref OperationReader reader, IBufferWriter<byte> result)
@@ -162,11 +162,11 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
 
         var version = _store.Find(key)?.Version ?? 0;
         if (condition is { } expected && expected != version)
-            KeyValueResult.Write(result, KeyValueOutcome.VersionMismatch, version);
+            KeyValueResult.Write(result, KeyValueStatus.VersionMismatch, version);
         else if (_store.Delete(key) is { } deleted)
-            KeyValueResult.Write(result, KeyValueOutcome.Deleted, deleted);
+            KeyValueResult.Write(result, KeyValueStatus.Deleted, deleted);
         else
-            KeyValueResult.Write(result, KeyValueOutcome.NotFound, 0);
+            KeyValueResult.Write(result, KeyValueStatus.NotFound, 0);
     }
 
     private void Increment(ref OperationReader reader, IBufferWriter<byte> result)
@@ -180,21 +180,21 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
         var number = 0L;
         if (entry is { } found && !TryParse(found.Value.Span, out number))
         {
-            KeyValueResult.Write(result, KeyValueOutcome.NotANumber, found.Version);
+            KeyValueResult.Write(result, KeyValueStatus.NotANumber, found.Version);
             return;
         }
 
         var sum = (Int128)number + by;
         if (sum > long.MaxValue || sum < long.MinValue)
         {
-            KeyValueResult.Write(result, KeyValueOutcome.Overflow, entry?.Version ?? 0);
+            KeyValueResult.Write(result, KeyValueStatus.Overflow, entry?.Version ?? 0);
             return;
         }
 
         Span<byte> text = stackalloc byte[20]; // as long as -9223372036854775808
         ((long)sum).TryFormat(text, out var length, default, CultureInfo.InvariantCulture);
         var written = _store.Put(key, text[..length]);
-        KeyValueResult.Write(result, KeyValueOutcome.Written, written.Version, written.Value.Span);
+        KeyValueResult.Write(result, KeyValueStatus.Written, written.Version, written.Value.Span);
     }
 
     private void Range(ref OperationReader reader, IBufferWriter<byte> result)
@@ -210,7 +210,7 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
             throw Malformed();
         RequireEnd(ref reader);
         if (limit is < 1 or > MaxRangeItems)
-            throw new OperationRejectedException($"The limit is {limit}; 1 to {MaxRangeItems} is allowed.");
+            throw BuiltInError.Reject("range-limit-invalid", limit, MaxRangeItems);
 
         _range.Clear();
         var bytes = 0;
@@ -247,20 +247,20 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
     private static void RequireValue(ReadOnlySpan<byte> value)
     {
         if (value.Length > MaxValueBytes)
-            throw new OperationRejectedException($"The value has {value.Length} bytes; the limit is {MaxValueBytes}.");
+            throw BuiltInError.Reject("value-too-long", value.Length, MaxValueBytes);
     }
 
     private static void RequireKey(ReadOnlySpan<byte> key)
     {
         if (key.IsEmpty)
-            throw new OperationRejectedException("The key is empty.");
+            throw BuiltInError.Reject("key-empty");
         if (key.Length > MaxKeyBytes)
-            throw new OperationRejectedException($"The key has {key.Length} bytes; the limit is {MaxKeyBytes}.");
+            throw BuiltInError.Reject("key-too-long", key.Length, MaxKeyBytes);
         if (!Utf8.IsValid(key))
-            throw new OperationRejectedException("The key is not UTF-8.");
+            throw BuiltInError.Reject("key-not-utf8");
         var control = key.IndexOfAny(ControlCharacters);
         if (control >= 0)
-            throw new OperationRejectedException($"The key has the control character U+{key[control]:X4}.");
+            throw BuiltInError.Reject("key-has-control-character", $"{key[control]:X4}");
     }
 
     private static long? ReadCondition(ref OperationReader reader)
@@ -278,7 +278,7 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
             throw Malformed();
     }
 
-    private static OperationRejectedException Malformed() => new("The operation is malformed.");
+    private static OperationRejectedException Malformed() => BuiltInError.Reject("operation-malformed");
 
     private static bool TryParse(ReadOnlySpan<byte> value, out long number) =>
         long.TryParse(value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number);

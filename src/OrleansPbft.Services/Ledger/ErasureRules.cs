@@ -24,11 +24,9 @@ internal sealed class ErasureRules(RoleAuthorityList authority, IDomainSource? d
     public void RequireAuthority(ClientId eraser)
     {
         if (!authority.Contains(eraser))
-            throw new OperationRejectedException(
-                authority.IsEmpty
-                    ? "This cluster has no role authority, so nobody can erase bodies. They go when the retention ends."
-                    : $"Only the role authority ({string.Join(", ", authority)}) may erase bodies, and the client {eraser} is not it."
-            );
+            throw authority.IsEmpty
+                ? BuiltInError.Reject("no-role-authority")
+                : BuiltInError.Reject("not-role-authority", string.Join(", ", authority), eraser);
     }
 
     /// <param name="caller">The key that has made the entry's call.</param>
@@ -39,14 +37,10 @@ internal sealed class ErasureRules(RoleAuthorityList authority, IDomainSource? d
         var hasSucceeded = call is { Result.Status: ExecutionStatus.Done, IsAbridged: false };
         var isAdministrative = call.Service is IClientList.ServiceName or IConfigurationService.ServiceName;
         if (hasSucceeded && (isAdministrative || source?.IsPermanent(call.Operation.Span) == true))
-            throw new OperationRejectedException(
-                "This entry is about names, roles, listed keys, the configuration or scheduled work, so it cannot be erased."
-            );
+            throw BuiltInError.Reject("entry-permanent");
         var author = hasSucceeded ? source?.AuthorOf(call.Operation.Span) : null;
         if (authority.DomainOf(eraser) is { } domain && !Owns(domain, caller, author))
-            throw new OperationRejectedException(
-                $"The authority of {domain.Name} may erase only the calls of its own organisation, and this is not one."
-            );
+            throw BuiltInError.Reject("entry-of-other-domain", domain.Name);
     }
 
     private bool Owns(Domain domain, ClientId caller, string? author)

@@ -24,32 +24,32 @@ internal abstract record LedgerCommand
         catch (Exception wrong) when (wrong is JsonException or NotSupportedException)
         {
             // The exception's message may differ between .NET versions, and all replicas must return the same result.
-            throw new OperationRejectedException("This is no command for the ledger.");
+            throw BuiltInError.Reject("ledger-command-malformed");
         }
     }
 
     public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, LedgerJson.Default.LedgerCommand);
 }
 
-/// <summary>Asks for the <see cref="LedgerRange"/>.</summary>
+/// <summary>Queries the <see cref="LedgerRange"/>.</summary>
 internal sealed record ReadLedgerRange : LedgerCommand;
 
 /// <summary>
-/// Asks for a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). The result is truncated
-/// if the range does not fit in a reply.
+/// Queries a byte range of the concatenated Merkle tiles of one level (c2sp.org/tlog-tiles). The result is truncated if
+/// the range does not fit in a reply.
 /// </summary>
 /// <param name="Level">The level of the hash tiles, or null for the blocks of encoded leaves.</param>
 internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCommand;
 
 /// <summary>
-/// Asks for an <see cref="EntryPart"/> that has the entry's body from an offset, truncated to fit in a reply.
+/// Queries an <see cref="EntryPart"/> that contains the entry's body from an offset, truncated to fit in a reply.
 /// </summary>
 internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
 
 /// <summary>Asks for the index of the entry of one operation of a batch. The result is null if none is retained.</summary>
 internal sealed record FindEntry(long Sequence, int Operation) : LedgerCommand;
 
-/// <summary>Asks for a <see cref="HistoryPage"/> of the entries that changed a key of the key-value store.</summary>
+/// <summary>Queries a <see cref="HistoryPage"/> of the entries that changed a key of the key-value store.</summary>
 internal sealed record ReadHistory(string Key, long Before, int Limit) : LedgerCommand
 {
     public const int MaxLimit = 100;

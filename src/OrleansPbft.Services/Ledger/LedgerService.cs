@@ -200,10 +200,10 @@ internal sealed class LedgerService(
         return result.WrittenSpan.ToArray();
     }
 
-    private static void Require(bool holds, string problem)
+    private static void Require(bool holds, string code, params object?[] arguments)
     {
         if (!holds)
-            throw new OperationRejectedException(problem);
+            throw BuiltInError.Reject(code, arguments);
     }
 
     /// <summary>
@@ -221,7 +221,7 @@ internal sealed class LedgerService(
         if (Existing(index) < _store.First || _store.ReadBody(index) is not [_, ..] body)
             return; // nobody can read what is left of this entry
         var call = LedgerBody.Read(body);
-        Require(!IsErasure(call), "This entry records an erasure, so it cannot be erased.");
+        Require(!IsErasure(call), "entry-is-erasure");
         var leaf = new WireReader(_store.ReadLeaf(index));
         var source = application.ElementAtOrDefault(IndexOfService(call.Service)) as IDomainSource;
         rules.RequireErasable(eraser, LedgerLeaf.Read(ref leaf).Client, call, source);
@@ -234,11 +234,11 @@ internal sealed class LedgerService(
     /// </summary>
     /// <remarks>
     /// <para>The oldest entries are dropped when the ledger exceeds its size limit (<see cref="Retention"/>). The
-    /// allowance keeps strangers from pushing real history out that way. The allowance is a quarter of the limit, and
+    /// allowance keeps strangers from pushing real entries out that way. The allowance is a quarter of the limit, and
     /// every other entry refills it by half of that entry's size. So consecutive entries can exceed the limit only if
     /// the other entries among them take more than half of the limit.</para>
     /// <para>All strangers share one allowance, because anybody can create new keys. Time does not refill the
-    /// allowance, because a patient client could then displace the whole history of a quiet cluster.</para>
+    /// allowance, because a patient client could then displace the whole ledger of a quiet cluster.</para>
     /// </remarks>
     private bool TryReserve(int bytes, bool hasRights)
     {
@@ -273,16 +273,10 @@ internal sealed class LedgerService(
     // These error messages omit the ledger's current size. The size changes under load, so the replicas' replies to a
     // read would not match.
     private long Existing(long index) =>
-        index >= 0 && index < _store.Count
-            ? index
-            : throw new OperationRejectedException($"The ledger has no entry {index}.");
+        index >= 0 && index < _store.Count ? index : throw BuiltInError.Reject("entry-unknown", index);
 
     private long Retained(long index) =>
-        Existing(index) >= _store.First
-            ? index
-            : throw new OperationRejectedException(
-                $"The replicas no longer retain the entry {index}. A folder that 'pbft ledger audit' keeps may have it."
-            );
+        Existing(index) >= _store.First ? index : throw BuiltInError.Reject("entry-not-retained", index);
 
     private void Read(LedgerCommand command, ClientId? reader, IBufferWriter<byte> result)
     {
@@ -304,18 +298,16 @@ internal sealed class LedgerService(
                 result.Write(JsonSerializer.SerializeToUtf8Bytes(Find(history), LedgerJson.Default.HistoryPage));
                 break;
             default:
-                throw new OperationRejectedException(
-                    command is EraseBody ? "Erasing is not read-only." : "Only a single replica answers this."
-                );
+                throw BuiltInError.Reject(command is EraseBody ? "erasure-not-read-only" : "signature-not-ordered");
         }
     }
 
     private void WriteTiles(ReadTiles tiles, IBufferWriter<byte> result)
     {
-        Require(tiles is { Level: null or (>= 0 and < MerkleLog.Levels), Length: > 0 }, "There are no such tiles.");
+        Require(tiles is { Level: null or (>= 0 and < MerkleLog.Levels), Length: > 0 }, "tiles-invalid");
         var stream = tiles.Level is { } level ? _store.Hashes(level) : _store.Leaves;
-        Require(tiles.Offset >= stream.Start, "The replicas no longer retain these tiles.");
-        Require(tiles.Length <= stream.Length - tiles.Offset, "The ledger does not have these tiles.");
+        Require(tiles.Offset >= stream.Start, "tiles-not-retained");
+        Require(tiles.Length <= stream.Length - tiles.Offset, "tiles-unknown");
         var length = Math.Clamp(RoomIn(result), 1, tiles.Length);
         stream.Read(tiles.Offset, result.GetSpan(length)[..length]);
         result.Advance(length);
@@ -323,7 +315,7 @@ internal sealed class LedgerService(
 
     private void WriteEntry(long index, int offset, ClientId? reader, IBufferWriter<byte> result)
     {
-        Require(offset >= 0, "The offset is negative.");
+        Require(offset >= 0, "offset-negative");
         var (leaf, body) = (_store.ReadLeaf(index), _store.ReadBody(index));
         var isShown = body.Length == 0 || reader is not { } client || MayRead(client, leaf, body);
         var rest = body.AsSpan(isShown ? Math.Min(offset, body.Length) : body.Length);
@@ -346,8 +338,8 @@ internal sealed class LedgerService(
 
     private HistoryPage Find(ReadHistory history)
     {
-        Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, $"A page has 1 to {ReadHistory.MaxLimit} entries.");
-        Require(application.OfType<KeyValueStore>().Any(), "This cluster has no key-value store.");
+        Require(history.Limit is >= 1 and <= ReadHistory.MaxLimit, "page-limit-invalid", ReadHistory.MaxLimit);
+        Require(application.OfType<KeyValueStore>().Any(), "no-key-value-store");
         return _store.FindChanges(Encoding.UTF8.GetBytes(history.Key), history, Work.OfCommandsInRequest);
     }
 
@@ -357,7 +349,7 @@ internal sealed class LedgerService(
     /// </remarks>
     private void Sign(long index, IBufferWriter<byte> result)
     {
-        var (cluster, key) = Signer ?? throw new OperationRejectedException("This replica has no key.");
+        var (cluster, key) = Signer ?? throw BuiltInError.Reject("no-signing-key");
         var computed = _store.NodesComputed;
         var path = _store.GetInclusionProof(index, size: index + 1);
         var root = MerkleLog.ComputeRoot(MerkleLog.HashLeaf(_store.ReadLeaf(index)), index, index + 1, path)!.Value;

@@ -7,8 +7,8 @@ namespace OrleansPbft.Services;
 /// thread-safe.
 /// </summary>
 /// <remarks>
-/// A <em>tile</em> is a block of up to <see cref="TileWidth"/> consecutive hashes of one level. Level 0 has the leaf
-/// hashes. Each level above has the roots of the full tiles below it.
+/// A <em>tile</em> is a block of up to <see cref="TileWidth"/> consecutive hashes of one level. Level 0 contains the
+/// leaf hashes. Each higher level contains the roots of the full tiles below it.
 /// </remarks>
 internal abstract class MerkleLog
 {

@@ -51,7 +51,7 @@ internal sealed class BackupFile : IDisposable
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
                     ? FormatVersions.DescribeOther("The backup", version, Version, Rc3Version)
-                    : "It is no backup of OrleansPbft."
+                    : "The file is not an OrleansPbft backup."
             );
         var head = ReadHead();
         Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
@@ -63,7 +63,7 @@ internal sealed class BackupFile : IDisposable
             head.State.Verify(Cluster.Current);
         State = new(ReadChunks());
         if (!State.Header.Encode().AsSpan().SequenceEqual(head.State.Header))
-            throw new InvalidDataException("Its state is not the one that was signed.");
+            throw new InvalidDataException("The backup file's state is not the one that was signed.");
     }
 
     /// <summary>
@@ -106,7 +106,7 @@ internal sealed class BackupFile : IDisposable
         }
     }
 
-    /// <summary>Makes the bytes of a backup file, piece by piece.</summary>
+    /// <summary>Encodes a backup file, piece by piece.</summary>
     /// <param name="cluster">The cluster, up to the epoch of the state.</param>
     /// <param name="chunks">The result of <see cref="StateSnapshot.ReadAll"/>.</param>
     public static IEnumerable<ReadOnlyMemory<byte>> Encode(
@@ -179,7 +179,7 @@ internal sealed class BackupFile : IDisposable
         }
         catch (JsonException wrong)
         {
-            throw new InvalidDataException("Its head is malformed.", wrong);
+            throw new InvalidDataException("The backup file's header is malformed.", wrong);
         }
     }
 
@@ -188,7 +188,7 @@ internal sealed class BackupFile : IDisposable
         while (ReadFrame() is { Length: > 0 } frame)
             yield return ChunkOf(frame);
         if (_stream.Position < _stream.Length)
-            throw new InvalidDataException("Bytes follow its end.");
+            throw new InvalidDataException("The backup file has trailing bytes.");
     }
 
     private byte[] ReadFrame()
@@ -199,7 +199,7 @@ internal sealed class BackupFile : IDisposable
             || BinaryPrimitives.ReadUInt32LittleEndian(length)
                 > Math.Min(MaxFrameBytes, _stream.Length - _stream.Position)
         )
-            throw new InvalidDataException("It ends too early.");
+            throw new InvalidDataException("The backup file is truncated.");
         var frame = new byte[BinaryPrimitives.ReadInt32LittleEndian(length)];
         _stream.ReadExactly(frame);
         return frame;

@@ -18,7 +18,7 @@ internal interface IJournalStorage
     IReadOnlyList<string> List();
 
     /// <summary>
-    /// Makes a new, empty file for writing, and the directory if needed. A file of that name is replaced.
+    /// Creates a new, empty file for writing, and the directory if needed. A file of that name is replaced.
     /// </summary>
     /// <exception cref="StorageFullException">The disk is full.</exception>
     IJournalFile Create(string name);

@@ -4,5 +4,5 @@ namespace OrleansPbft.Storage;
 /// A write failed because the disk is full. A part of the data may have been written. Repeating the same write later is
 /// safe.
 /// </summary>
-internal sealed class StorageFullException(string message = "There is no room on the medium.", Exception? cause = null)
+internal sealed class StorageFullException(string message = "The disk is full.", Exception? cause = null)
     : IOException(message, cause);

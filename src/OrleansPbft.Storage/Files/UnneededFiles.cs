@@ -1,6 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>Deletes files that nothing needs.</summary>
+/// <summary>Deletes files that are obsolete.</summary>
 internal static class UnneededFiles
 {
     /// <summary>

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Storage;
 
-/// <summary>A marker file that says that a replica is new, and has never had a journal.</summary>
+/// <summary>A marker file that indicates that a replica is new, and has never had a journal.</summary>
 /// <remarks>
 /// The marker is created with the keys, and deleted as soon as the journal exists. A directory with neither a journal
 /// nor the marker has therefore lost its journal, and its replica may have forgotten votes.
@@ -14,7 +14,7 @@ internal sealed class BootstrapMarker(IJournalStorage storage)
 
     public bool Exists => storage.ReadText(Name) is not null;
 
-    /// <summary>Makes the file, and the directory if needed.</summary>
+    /// <summary>Creates the file, and the directory if needed.</summary>
     public void Create() =>
         storage.WriteText(
             Name,

@@ -103,7 +103,7 @@ internal sealed class JournalDirectory : IDisposable
     /// <exception cref="JournalMismatchException">
     /// It is the journal of another replica or another cluster. Nothing was changed.
     /// </exception>
-    /// <exception cref="JournalOutOfSpaceException">There is no room to write the new fencing token.</exception>
+    /// <exception cref="JournalOutOfSpaceException">There is no disk space to write the new fencing token.</exception>
     public RecoveredJournal Open()
     {
         lock (_opening)
@@ -147,7 +147,7 @@ internal sealed class JournalDirectory : IDisposable
     /// <param name="rows">
     /// The state database that all epochs share. The state is copied there unless the database already has it.
     /// </param>
-    /// <exception cref="JournalException">There is no room, or the disk has failed.</exception>
+    /// <exception cref="JournalException">There is no disk space, or the disk has failed.</exception>
     public static void Create(
         IJournalStorage storage,
         ClusterId cluster,
@@ -271,7 +271,7 @@ internal sealed class JournalDirectory : IDisposable
         if (first.Cluster != _cluster)
         {
             throw new JournalMismatchException(
-                $"The journal in {_storage.Name} is of cluster {first.Cluster}, and this is cluster {_cluster}. Use the keys, replicas and service that it was begun with. "
+                $"The journal in {_storage.Name} belongs to cluster {first.Cluster}, but this is cluster {_cluster}. Use the keys, replicas and service that it was created with. "
                     + "A new cluster needs another directory. Nothing was changed."
             );
         }
@@ -279,7 +279,7 @@ internal sealed class JournalDirectory : IDisposable
         if (first.Replica != _replica)
         {
             throw new JournalMismatchException(
-                $"The journal in {_storage.Name} is of {first.Replica}, and this is {_replica}. Each replica needs a directory of its own."
+                $"The journal in {_storage.Name} belongs to {first.Replica}, but this is {_replica}. Each replica needs a directory of its own."
             );
         }
     }

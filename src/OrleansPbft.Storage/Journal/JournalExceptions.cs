@@ -13,7 +13,7 @@ public abstract class JournalException : Exception
         : base(message, innerException) { }
 }
 
-/// <summary>The directory of a journal cannot be made or used.</summary>
+/// <summary>The directory of a journal cannot be created or used.</summary>
 internal sealed class JournalAccessException(string directory, Exception cause)
     : JournalException(
         cause.GetBaseException() is DllNotFoundException
@@ -45,7 +45,7 @@ internal sealed class JournalAccessException(string directory, Exception cause)
         });
 }
 
-/// <summary>Something that was durable is missing or damaged. The replica must not start from this journal.</summary>
+/// <summary>Durable journal data is missing or damaged. The replica must not start from this journal.</summary>
 /// <param name="problem">Describes the damage, as a lower-case clause without a full stop.</param>
 internal sealed class JournalDamagedException(string file, long offset, string problem)
     : JournalException(
@@ -66,7 +66,7 @@ internal sealed class JournalDamagedException(string file, long offset, string p
 /// the process restarts.
 /// </summary>
 /// <remarks>
-/// A failed flush is never tried again. The operating system may have dropped what it could not write, and would report
+/// A failed flush is never retried. The operating system may have dropped what it could not write, and would report
 /// success the second time.
 /// </remarks>
 internal sealed class JournalFailedException(string directory, Exception innerException)
@@ -107,7 +107,7 @@ internal sealed class JournalOutOfSpaceException : JournalException
 {
     /// <summary>The disk of a running replica is full.</summary>
     public JournalOutOfSpaceException(string directory, Exception cause)
-        : this(directory, cause, "Its replica is silent until there is some, and then continues by itself.") { }
+        : this(directory, cause, "The replica sends nothing until space is available, then resumes by itself.") { }
 
     private JournalOutOfSpaceException(string directory, Exception cause, string advice)
         : base($"The journal in {directory} has no room: {cause.Message} {advice}", cause) { }

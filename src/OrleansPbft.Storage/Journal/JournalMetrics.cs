@@ -4,14 +4,14 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>The metrics of a replica's journal. Flushes are timed only if somebody listens.</summary>
+/// <summary>The metrics of a replica's journal. Flushes are timed only if a listener is attached.</summary>
 internal readonly struct JournalMetrics(ReplicaId replica)
 {
     private static readonly Meter Meter = new("OrleansPbft");
     private static readonly Histogram<double> Durations = Meter.CreateHistogram(
         "pbft.journal.flush.duration",
         "s",
-        "How long a write and the flush of the medium behind it took; one serves all who wait.",
+        "Duration of a journal write and the following disk flush. One flush serves all waiting callers.",
         tags: null,
         advice: new InstrumentAdvice<double>
         {
@@ -45,7 +45,7 @@ internal readonly struct JournalMetrics(ReplicaId replica)
     private static readonly TaggedCounter NotDeleted = Meter.Counter(
         "pbft.journal.delete.failures",
         "{file}",
-        "Files that are not needed any more and could not be deleted: they take room."
+        "Obsolete files that could not be deleted, and still occupy disk space."
     );
 
     private readonly KeyValuePair<string, object?> _replica = new("pbft.replica", replica.Index);

@@ -20,7 +20,7 @@ internal sealed class NullJournal : IReplicaJournal
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
-            throw new ArgumentException("The record records nothing.", nameof(record));
+            throw new ArgumentException("The record is empty.", nameof(record));
         if (record.Subject is StateSnapshot state)
             OnStateSaved(state.Sequence);
     }

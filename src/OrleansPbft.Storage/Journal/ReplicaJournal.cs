@@ -68,7 +68,7 @@ internal sealed class ReplicaJournal(
     public void Append(in JournalRecord record)
     {
         if (record.Kind == JournalRecordKind.None)
-            throw new ArgumentException("The record records nothing.", nameof(record));
+            throw new ArgumentException("The record is empty.", nameof(record));
         Invariant.Require(
             record.Subject is not StateSnapshot state || state.Storage == rows,
             "a journal saves the state of its own storage"

@@ -223,12 +223,12 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
         return (false, preparedIn, committed > 0);
     }
 
-    /// <summary>The batch that a journal has committed at a sequence number, or else prepared last.</summary>
+    /// <summary>A journal's committed batch at a sequence number, or else its last prepared batch.</summary>
     private readonly record struct Claim(string Source, ReplicaId Replica, View View, Digest Digest, bool IsCommitted);
 }
 
-/// <summary>The batch that a disaster recovery takes for a sequence number.</summary>
-/// <param name="IsCommitted">True if any journal says that the batch has committed.</param>
+/// <summary>The batch that a disaster recovery chooses for a sequence number.</summary>
+/// <param name="IsCommitted">True if any journal records the batch as committed.</param>
 /// <param name="IsConfirmed">True if the journals of f + 1 replicas have the batch at that sequence number.</param>
 /// <param name="Sources">The journals that have committed this batch, or prepared it last.</param>
 /// <param name="Dissenters">The journals that have committed, or prepared last, a different batch.</param>

@@ -30,7 +30,7 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// </summary>
     public string? Import { get; init; }
 
-    /// <summary>True if the imported values may lack members, which then get their defaults.</summary>
+    /// <summary>True if the imported values may lack fields, which then take their default values.</summary>
     public bool AllowsDefaults { get; init; }
 
     /// <summary>True if the imported lines may have data that the classes remove.</summary>

@@ -24,7 +24,7 @@ internal sealed class RecoveryStorage : IDisposable
             ? Keep(new RocksEngine(source.Name, isReadOnly: true, RocksEngine.OriginalName))
             : null;
 
-    /// <summary>Makes an empty storage.</summary>
+    /// <summary>Creates an empty storage.</summary>
     public IStateStorage Create()
     {
         _own.Add(Keep(new DirectoryStorage(_temporary.CreateSubdirectory($"{_own.Count}").FullName).CreateEngine()));

@@ -7,7 +7,7 @@ namespace OrleansPbft.Storage;
 
 /// <summary>
 /// Lists the keys that have rights in a recovered state, although lost calls may have revoked them. A revocation that
-/// no source has leaves no trace, so all named and listed keys are candidates.
+/// is in no source leaves no trace, so all named and listed keys are candidates.
 /// </summary>
 /// <inheritdoc cref="OutgoingWork" path="/remarks"/>
 internal static class RevivedKeys

@@ -18,7 +18,7 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 /// <remarks>
 /// If at most f journals lie, the result is a certified state plus calls that their clients really sent. The report
 /// lists everything that was left out, and every batch that only f or fewer journals support. No code of the
-/// application runs: its results and writes are in the batches, and count only with their endorsements.
+/// application runs: its results and writes are in the batches, and are applied only with valid endorsements.
 /// </remarks>
 internal sealed class StateRecovery
 {
@@ -51,7 +51,7 @@ internal sealed class StateRecovery
         }
     }
 
-    /// <summary>The history of the cluster, as far as any source knows it.</summary>
+    /// <summary>The cluster's epochs, as far as any source knows them.</summary>
     public ClusterFile Cluster { get; }
 
     /// <summary>
@@ -100,7 +100,7 @@ internal sealed class StateRecovery
 
         var (epoch, source, state) = FindBase();
         var start = state is null ? "the empty state" : $"the saved state at {state.Sequence} of {source}";
-        _report.Add($"It starts from {start}, in epoch {epoch}.");
+        _report.Add($"The recovery starts from {start}, in epoch {epoch}.");
         try
         {
             return ExecuteEpochs(epoch, state, createServices);
@@ -197,7 +197,7 @@ internal sealed class StateRecovery
         {
             string[] near = [Path.Combine(path, ConfigFolder.Journals), Path.GetFullPath("..", storage.Name)];
             throw new InvalidDataException(
-                "It is no member's journal directory. "
+                "It is not a member's journal directory. "
                     + $"Give {Array.Find(near, IsJournalDirectory) ?? $"the one that has {ConfigFolder.Cluster} and the folders epoch-N"}."
             );
         }
@@ -217,7 +217,7 @@ internal sealed class StateRecovery
                 continue;
             var (id, replica, records) = journal;
             if (id != configuration.Membership.Id || !configuration.Membership.Cluster.Contains(replica))
-                throw new InvalidDataException($"Its journal of epoch {epoch} is of another cluster. Leave it out.");
+                throw new InvalidDataException($"Its journal of epoch {epoch} is from another cluster. Leave it out.");
             LogOf(configuration).Add(path, replica, records);
             var end = epoch < cluster.Current.Epoch ? cluster.UpTo(epoch + 1).Start.Sequence : (SequenceNumber?)null;
             foreach (var stored in states.OfType<StateSnapshot>())
@@ -295,8 +295,8 @@ internal sealed class StateRecovery
             usable.Count > 0
                 ? "A part of each state is missing or damaged in all of these sources. Give more journals, or a backup."
             : proven.Count > 0
-                ? $"The oldest state of these sources is at {proven.Min(static candidate => candidate.State.Sequence)}, so it has what you want to leave out. Give an older backup."
-            : "These journals have neither a state nor a batch to start from. A state counts only with its certificate. Give more journals, or a backup."
+                ? $"The oldest state of these sources is at {proven.Min(static candidate => candidate.State.Sequence)}, so it already includes what you want to leave out. Give an older backup."
+            : "These journals have neither a state nor a batch to start from. A state is usable only with its certificate. Give more journals, or a backup."
         );
     }
 
@@ -314,11 +314,11 @@ internal sealed class StateRecovery
             (state, var prepared) = ExecuteUncertified(log, state, createServices);
             if (state.Sequence >= first)
                 _report.Add(
-                    $"It executes {first} to {state.Sequence}."
+                    $"The recovery executes {first} to {state.Sequence}."
                         + (
                             prepared == 0
                                 ? ""
-                                : $" {prepared} of these batches were only prepared: their callers may have got no answer."
+                                : $" {prepared} of these batches were only prepared: their callers may have received no reply."
                         )
                 );
 
@@ -434,9 +434,9 @@ internal sealed class StateRecovery
             $"Not executed: requests at {sequence} in the name of {NamesOf(unproven.Select(static request => $"{request.Id.Client}"))} ({unproven.Length} in all). "
                 + $"Their signatures are wrong, and only {NamesOf(chosen.Sources)} has them. They may be forged or acknowledged: more journals can tell. {Consequence}"
         );
-        // The batch keeps its original digest. The digest seeds the deterministic random numbers that services get, and
-        // those must be the same as in the first execution. The batch must not keep its encoding, or the bytes beyond
-        // the remaining requests would be read as an outcome that nobody has verified.
+        // The batch keeps its original digest. The digest seeds the deterministic random numbers that services receive,
+        // and those must be the same as in the first execution. The batch must not keep its encoding, or the bytes
+        // beyond the remaining requests would be read as an outcome that nobody has verified.
         return new(
             batch.Timestamp,
             [.. batch.Requests.Where(request => !unproven.Contains(request))],

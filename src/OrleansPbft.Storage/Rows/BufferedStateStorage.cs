@@ -156,7 +156,7 @@ internal sealed class BufferedStateStorage(IStorageEngine engine) : IStateStorag
             _current = _queue.Count == 0 ? null : _current; // a damaged database may have been replaced
     }
 
-    /// <summary>Makes a durable copy of the database, with all released writes, in another directory.</summary>
+    /// <summary>Creates a durable copy of the database, with all released writes, in another directory.</summary>
     /// <inheritdoc cref="IStorageEngine.Write"/>
     public void CopyTo(IJournalStorage other)
     {

@@ -37,7 +37,7 @@ internal interface IStorageEngine : IDisposable
     /// <inheritdoc cref="Write"/>
     void Flush();
 
-    /// <summary>Makes a durable copy of the database in another directory, and replaces any database there.</summary>
+    /// <summary>Creates a durable copy of the database in another directory, and replaces any database there.</summary>
     /// <inheritdoc cref="Write"/>
     void CopyTo(IJournalStorage other);
 }

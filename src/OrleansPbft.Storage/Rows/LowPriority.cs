@@ -4,9 +4,9 @@ namespace OrleansPbft.Storage;
 
 /// <summary>Runs the hashing and storing of a checkpoint on threads that yield the processor to calls (ADR 0093).</summary>
 /// <remarks>
-/// That work comes in bursts, at all replicas at once. Agreement leaves gaps in which it waits for the disk or for peers,
-/// and these threads fill them. Beside a busy thread, each still gets a quarter of a core. With less, a checkpoint
-/// can take longer than the next interval, and calls then wait for it.
+/// That work comes in bursts, at all replicas at once. Agreement leaves gaps in which it waits for the disk or for
+/// peers, and these threads fill them. Next to a busy thread, each still receives a quarter of a core. With less, a
+/// checkpoint can take longer than the next interval, and calls then wait for it.
 /// </remarks>
 internal static partial class LowPriority
 {

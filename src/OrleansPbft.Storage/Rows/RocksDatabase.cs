@@ -113,7 +113,7 @@ internal sealed class RocksDatabase : IDisposable
     /// </summary>
     /// <returns>
     /// An <see cref="InvalidDataException"/> if files are corrupt or missing, a <see cref="StorageFullException"/> if
-    /// there is no room, and an <see cref="IOException"/> for anything else.
+    /// there is no disk space, and an <see cref="IOException"/> for anything else.
     /// </returns>
     public static Exception ExceptionOf(nint error)
     {
@@ -220,7 +220,7 @@ internal sealed class RocksDatabase : IDisposable
         TrimMemory();
     }
 
-    /// <summary>Makes a copy in a directory that does not exist yet. It shares the files, by hard links.</summary>
+    /// <summary>Creates a copy in a directory that does not exist yet. It shares the files, by hard links.</summary>
     public void CopyTo(string path)
     {
         nint error = 0;

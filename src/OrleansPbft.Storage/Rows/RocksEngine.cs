@@ -197,7 +197,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
     private void NoteDamage(Exception cause)
     {
         DamageReport =
-            cause is InvalidDataException ? $"{cause.Message} What is sound is copied to new files." : cause.Message;
+            cause is InvalidDataException ? $"{cause.Message} Readable rows are copied to new files." : cause.Message;
         if (cause is InvalidDataException)
             _isDamaged = true;
     }
@@ -348,7 +348,7 @@ internal sealed class RocksEngine(string parent, bool isReadOnly, string name = 
         var isWindowsShare = _path.StartsWith(@"\\", StringComparison.Ordinal); // DriveInfo refuses such paths
         if (!isWindowsShare && new DriveInfo(_path).AvailableFreeSpace < size)
             throw new StorageFullException(
-                $"{_path} is damaged, and {size >> 20} MiB are needed to copy what is sound."
+                $"{_path} is damaged, and {size >> 20} MiB are needed to copy the readable rows."
             );
         new DirectoryStorage(CopyPath).MakeDirectory();
         var source = _database ?? TryOpen(_path, isReadOnly: true);

@@ -1,6 +1,6 @@
 // The rules are in docs/reference/signed-call-format.md.
 import { decodeJwt } from 'jose';
-import { areEqual, check, fromUtf8, toUtf8 } from './bytes.js';
+import { type Bytes, areEqual, check, fromUtf8, toUtf8 } from './bytes.js';
 import type { Cluster } from './cluster.js';
 import { sha256 } from './crypto.js';
 import { CallExpiredError, CallFailedError, CallIdConflictError } from './errors.js';
@@ -27,6 +27,19 @@ export function readClaims(token: string): Claims {
   }
 }
 
+/** The sentences for those codes of docs/reference/errors.md that a call of a grain can get. */
+const sentences = new Map([
+  ['program-not-agreed', 'The replicas have yet to agree on their program.'],
+  ['mixed-request', 'Calls of grains cannot share a request with those of another service. Send them separately.'],
+]);
+
+function describeReason(result: Bytes): string {
+  const text = fromUtf8(result);
+  if (result[0] !== 0xff) return text.split('\0')[0] ?? ''; // an exception's details follow the zero
+  const code = text.slice(1).split('\ufffd').join(' '); // the bytes before a code and its arguments are not UTF-8
+  return sentences.get(code) ?? code;
+}
+
 /**
  * Returns what a receipt proves that a token has returned.
  * @param knownEpoch The newest epoch that was known before the token was sent.
@@ -48,7 +61,7 @@ export async function verifyOutcome(
 
   // A relay can provoke any other status, show its true receipt, and have the call run later.
   if (!signedCall && call.status !== 'done') {
-    const [reason = ''] = fromUtf8(call.result).split('\0'); // an exception's details follow the zero
+    const reason = describeReason(call.result);
     throw new AttemptRefusedError(`This attempt ended with the status '${call.status}'. ${reason}`);
   }
 

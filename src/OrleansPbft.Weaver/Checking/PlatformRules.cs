@@ -71,7 +71,7 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             return null;
         return called.Name == ".ctor"
             ? Rules.Refuse(Rules.Random, called)
-            : Rules.Refuse(Rules.Machine, called, "The build cannot replace a call through 'base'. Call it without.");
+            : Rules.Refuse(Rules.Machine, called, "The build cannot replace a call through 'base'. Remove 'base'.");
     }
 
     /// <summary>Refuses a <c>GetGrain</c> that chooses the class by a prefix of its name.</summary>

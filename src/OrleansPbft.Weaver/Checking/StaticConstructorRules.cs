@@ -4,7 +4,7 @@ namespace OrleansPbft.Weaver;
 
 /// <summary>
 /// Finds static constructors that read the time or random values. A static constructor runs once in each process, so
-/// each replica would keep another value.
+/// each replica would keep a different value.
 /// </summary>
 internal sealed class StaticConstructorRules
 {
@@ -24,7 +24,7 @@ internal sealed class StaticConstructorRules
         return new(
             Rules.StaticState,
             $"The static fields of '{Rules.NameOf(method.DeclaringType)}' are initialized once in each process, so '{Rules.NameOf(_environmentReads[reader])}' "
-                + "gives each replica another value. Use a constant, keep the value in State, or make the object in the call."
+                + "gives each replica a different value. Use a constant, keep the value in State, or make the object in the call."
         );
     }
 }

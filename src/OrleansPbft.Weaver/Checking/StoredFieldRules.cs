@@ -36,10 +36,10 @@ internal sealed class StoredFieldRules
         type.PlainName()
             is "IPersistentState"
                 or "ITransactionalState"
-                or "IDurableList"
-                or "IDurableDictionary"
-                or "IDurableQueue"
-                or "IDurableSet";
+                or "IReplicatedList"
+                or "IReplicatedDictionary"
+                or "IReplicatedQueue"
+                or "IReplicatedSet";
 
     /// <summary>Checks the fields of a grain class that is not abstract.</summary>
     public IEnumerable<(InstructionSite Site, Violation Violation)> Check(TypeDefinition grain)

@@ -5,7 +5,7 @@ using Mono.Cecil.Rocks;
 namespace OrleansPbft.Weaver;
 
 /// <summary>
-/// How AllowList.txt says to rewrite one call from grain code to .NET: with hooks that first charge for or change the
+/// How AllowList.txt rewrites one call from grain code to .NET: with hooks that first charge for or change the
 /// arguments, with another overload, or with a replacement from OrleansPbft.
 /// </summary>
 internal sealed class CallPlan
@@ -48,7 +48,7 @@ internal sealed class CallPlan
     /// <summary>The method of OrleansPbft to call instead; null to call .NET.</summary>
     public MethodDefinition? Replacement { get; }
 
-    /// <summary>The plan for an instruction; null if it is no call, or needs no change.</summary>
+    /// <summary>The plan for an instruction; null if it is not a call, or needs no change.</summary>
     public static CallPlan? Of(Instruction instruction, RuntimeLibrary runtime)
     {
         if (

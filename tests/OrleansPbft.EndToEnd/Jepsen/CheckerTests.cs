@@ -24,20 +24,20 @@ public sealed class CheckerTests
                 0,
                 Function.Write,
                 new WorkloadOperation(WorkloadOperationKind.Put, "k", "a"),
-                new ModelResult(KeyValueOutcome.Written, 1)
+                new ModelResult(KeyValueStatus.Written, 1)
             ),
             Call(
                 2,
                 Function.Write,
                 new WorkloadOperation(WorkloadOperationKind.Put, "k", "b"),
-                new ModelResult(KeyValueOutcome.Written, 2),
+                new ModelResult(KeyValueStatus.Written, 2),
                 outcome
             ),
             Call(
                 4,
                 Function.Read,
                 new WorkloadOperation(WorkloadOperationKind.Get, "k"),
-                new ModelResult(KeyValueOutcome.Found, read == "a" ? 1 : 2, read)
+                new ModelResult(KeyValueStatus.Found, read == "a" ? 1 : 2, read)
             ),
         ];
 

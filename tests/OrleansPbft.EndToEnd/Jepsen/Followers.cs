@@ -26,8 +26,8 @@ internal sealed class Followers : IAsyncObserver<KeyValuePair<string, long>>, IA
         _connection = cluster.Connect(_key);
         _client = _connection.CreateClient(_key);
         var builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Services.AddSingleton<IPbftClient>(_client);
         builder.Services.AddPbftProjection<Books>(
-            _ => Task.FromResult(_client),
             static projection =>
                 projection
                     .From<IAccount>()

@@ -90,7 +90,7 @@ internal sealed class RegisterLoad(Federation cluster, History history, TimeSpan
                     : store.PutAsync(input.Key, Encoding.UTF8.GetBytes(input.Value), input.IfVersion)
             );
             var result = answer.Result;
-            return new ModelResult(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span));
+            return new ModelResult(result.Status, result.Version, Encoding.UTF8.GetString(result.Value.Span));
         });
     }
 

@@ -96,7 +96,7 @@ internal sealed class CheckedLoad : IAsyncDisposable
         foreach (var counter in _counters)
         {
             var answer = await store.GetAsync(counter.Key, ordered: true).InTime();
-            var value = answer.Result.Outcome == KeyValueOutcome.NotFound ? 0 : NumberOf(answer);
+            var value = answer.Result.Status == KeyValueStatus.NotFound ? 0 : NumberOf(answer);
             var (less, more, found) = counter.Compare(value);
             (lost, doubled) = (lost + less, doubled + more);
             problems.AddRange(found);

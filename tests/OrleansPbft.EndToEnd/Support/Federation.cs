@@ -242,9 +242,7 @@ internal sealed class Federation : FederationRig<ProgramProcess>, IAsyncDisposab
         var transport = new WebSocketTransportOptions { MaxReconnectAfter = TimeSpan.FromSeconds(1) };
         return Silos is null
             ? FederationTransport.Connect(File, keys, transport)
-            : new ClusterTarget(new() { Endpoint = string.Join<Uri>(',', Silos), Transport = transport }).Connect(
-                new(File.Current)
-            );
+            : new ClusterTarget(new() { Endpoints = [.. Silos], Transport = transport }).Connect(new(File.Current));
     }
 
     /// <summary>The cluster, up to the newest epoch that a running silo has entered.</summary>

@@ -19,7 +19,7 @@ public sealed class ClientKeyTests : IDisposable
         var (first, second) = (Path.Combine(_directory, "first.pem"), Path.Combine(_directory, "second.pem"));
 
         await using var client = await PbftClient.ConnectAsync(
-            new() { Endpoint = cluster.Address, KeyFile = first },
+            new() { Endpoints = [new(cluster.Address)], KeyFile = first },
             TestContext.Current.CancellationToken
         );
         var id = await ConsoleRun.OfAsync("keys", "id", first);
@@ -27,14 +27,14 @@ public sealed class ClientKeyTests : IDisposable
 
         Assert.Equal(client.Id.ToString(), id.Output.Trim());
         Assert.Equal(ExitCode.Done, put.ExitCode);
-        Assert.Contains("it now has a new key", put.Errors, StringComparison.Ordinal);
+        Assert.Contains("it was created with a new key", put.Errors, StringComparison.Ordinal);
         using var key = KeyFile.Load(second);
 
         // At the prompt, a line can name another key than the line before.
         await using var session = new ConsoleSession(TextWriter.Null);
         foreach (var (path, expected) in new[] { (first, client.Id), (second, key.ClientId) })
         {
-            var target = new ClusterTarget(new() { Endpoint = cluster.Address, KeyFile = path });
+            var target = new ClusterTarget(new() { Endpoints = [new(cluster.Address)], KeyFile = path });
             var connected = await session.ConnectAsync(
                 target,
                 TimeSpan.FromMinutes(1),

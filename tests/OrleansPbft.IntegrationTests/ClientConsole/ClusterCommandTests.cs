@@ -277,7 +277,10 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [InlineData("start --Urls=x", "There is no option --Urls=x.")]
     [InlineData("start --replicas 3", "A cluster has 4 to 64 replicas")]
     [InlineData("start --http-port 65534", "--http-port must leave a port")]
-    [InlineData("start --member erin", "has no member erin, but replica-0, replica-1, replica-2, replica-3.")]
+    [InlineData(
+        "start --member erin",
+        "has no member erin. Its members are replica-0, replica-1, replica-2, replica-3."
+    )]
     [InlineData("start --setting Durability", "'Durability' is not a setting.")]
     [InlineData("start --setting Pbft:Http:Token=x", "could read the token")]
     [InlineData("start --setting Pbft:Http:ApplicationToken=x", "could read the token")]

@@ -117,7 +117,7 @@ public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSi
         await RunAsync("put", "n/text", "many");
         await RunAsync("put", "n/full", $"{long.MaxValue}");
         Assert.Equal(
-            (ExitCode.Conflict, "'n/text' holds no decimal number of 64 bits; nothing changed.\n"),
+            (ExitCode.Conflict, "'n/text' does not hold a 64-bit decimal integer; nothing changed.\n"),
             Failed(await RunAsync("incr", "n/text"))
         );
         Assert.Equal(

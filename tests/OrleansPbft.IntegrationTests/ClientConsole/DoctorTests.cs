@@ -192,7 +192,7 @@ public sealed class DoctorTests
 
     [Theory]
     [InlineData(0, null)]
-    [InlineData(-1, "Replica 3 has executed up to 9, in another history than replica 0, 1, 2.")]
+    [InlineData(-1, "Replica 3 has executed up to 9, but a different sequence of batches than replica 0, 1, 2.")]
     public void A_later_batch_with_an_earlier_time_is_reported_as_another_history(int seconds, string? cause)
     {
         var time = DateTimeOffset.UnixEpoch.AddDays(1);
@@ -244,7 +244,7 @@ public sealed class DoctorTests
                 }
             ),
             "program",
-            "Replica 3 has another program than its peers. Purses has changed."
+            "Replica 3 has a different program than its peers. Purses has changed."
         );
 
     [Fact]

@@ -86,7 +86,7 @@ public sealed class HistoryFileTests : IDisposable
         file.Append("get a");
         file.Append("get b");
 
-        Assert.StartsWith("The history of this prompt is not saved: ", _notices.ToString(), StringComparison.Ordinal);
+        Assert.StartsWith("The command history is not saved: ", _notices.ToString(), StringComparison.Ordinal);
         Assert.Single(_notices.ToString().TrimEnd().Split(Environment.NewLine));
     }
 

@@ -14,7 +14,7 @@ public sealed class MigrationCommandTests
     [InlineData(0, false, 0, "This type has no migration, and nothing to purge.")]
     public void The_first_line_says_whether_the_migration_has_ended(int version, bool scans, int failed, string line)
     {
-        var output = MigrationCommand.Show(new(version, scans, Scanned: 7, failed, Failures: [], Next: null));
+        var output = MigrationCommand.Show(new(version, scans, scanned: 7, failed, failures: [], next: null));
 
         Assert.Equal([line, $"  version {version}, 7 scanned, {failed} failed"], output.Text.Split('\n')[..2]);
     }
@@ -22,7 +22,7 @@ public sealed class MigrationCommandTests
     [Fact]
     public void Failed_grains_are_listed_with_their_errors()
     {
-        var output = MigrationCommand.Show(new(2, false, 7, 3, [new("a", 2, "No."), new("b", 0, null)], Next: "b"));
+        var output = MigrationCommand.Show(new(2, false, 7, 3, [new("a", 2, "No."), new("b", 0, null)], next: "b"));
 
         Assert.Equal(
             [

@@ -108,7 +108,7 @@ public sealed class PromptTests : IAsyncLifetime
         Assert.Equal(ExitCode.Failure, run.ExitCode);
         var errors = run.Errors.Split('\n');
         Assert.Equal($"No cluster answers at {_cluster.Address}. Start one: dotnet run --project silo", errors[0]);
-        Assert.StartsWith("This is another cluster than before: ", errors[1], StringComparison.Ordinal);
+        Assert.StartsWith("This is a different cluster than before: ", errors[1], StringComparison.Ordinal);
         Assert.Equal("There is no entry 'a'.", errors[2]);
         Assert.Contains("a = c\n", run.Output, StringComparison.Ordinal);
     }

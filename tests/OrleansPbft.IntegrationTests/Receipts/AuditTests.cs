@@ -5,6 +5,7 @@ using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;
 
@@ -275,7 +276,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         Assert.Equal(size, PinnedSize());
         // Only a pinned checkpoint tells which side is the rewritten one.
         await ConsoleRun.OfAsync("ledger", "verify", ofRight, "--cluster", left.ClusterFile).Says("bob");
-        await ConsoleRun.OfAsync("ledger", "verify", ofRight, "--audit", _folder).Fails("has another entry at 0");
+        await ConsoleRun.OfAsync("ledger", "verify", ofRight, "--audit", _folder).Fails("has a different entry at 0");
         await ConsoleRun.OfAsync("ledger", "verify", ofLeft, "--audit", _folder).Says("ann");
 
         Task<ConsoleRun> CompareAsync(string first, string second) =>
@@ -320,16 +321,16 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     }
 
     /// <summary>A cluster that gives no receipt for one entry.</summary>
-    private sealed class WithoutReceiptFor(long index, IPbftClient cluster) : IPbftClient
+    private sealed class WithoutReceiptFor(long index, IPbftClient cluster) : IFakeClient
     {
         public IPbftClient For(string service) => cluster.For(service);
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken = default
         ) => cluster.SubmitAsync(operations, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken = default
         ) => cluster.QueryAsync(operations, cancellationToken);

@@ -121,7 +121,7 @@ public sealed class LedgerSilo : IAsyncLifetime
             "--Pbft:PrimaryTerm=01:00:00"
         );
         Client = await PbftClient.ConnectAsync(
-            new() { Endpoint = Address, RequestTimeout = SafetyNet.Limit },
+            new() { Endpoints = [new(Address)], RequestTimeout = SafetyNet.Limit },
             Cancelled
         );
         await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);

@@ -49,7 +49,7 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     [Fact]
     public async Task The_operator_gets_a_call_that_is_withheld_from_clients()
     {
-        await using var other = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, Cancelled);
+        await using var other = await PbftClient.ConnectAsync(new() { Endpoints = [new(silo.Address)] }, Cancelled);
         var outcome = await other.For(nameof(RegisterService)).SubmitAsync(["private"u8.ToArray()], Cancelled);
         var index = outcome.Results[0].LedgerIndex!.Value;
 

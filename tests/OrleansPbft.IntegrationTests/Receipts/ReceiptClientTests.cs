@@ -26,6 +26,21 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     }
 
     [Fact]
+    public async Task A_wrapper_sees_the_calls_of_each_service_and_keeps_the_receipts()
+    {
+        var wrapper = new CountingClient(silo.Client);
+        var call = wrapper.WithReceipt();
+
+        await new KeyValueClient(call).PutAsync("wrapped", "b"u8.ToArray(), cancellationToken: Cancelled);
+        await new KeyValueClient(wrapper).GetAsync("wrapped", cancellationToken: Cancelled);
+        var proven = await silo.VerifyAsync($"{await call.GetReceiptAsync(Cancelled)}");
+
+        Assert.Equal((1, 1), (wrapper.Requests, wrapper.Reads));
+        Assert.Equal(wrapper.Id, proven.Entry.Client);
+        Assert.Equal(proven.Entry.Index, (await wrapper.GetReceiptAsync(proven.Entry.Index, Cancelled)).Index);
+    }
+
+    [Fact]
     public async Task A_read_that_asks_for_a_receipt_is_ordered()
     {
         await silo.PutAsync("read", "seen");
@@ -146,7 +161,7 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
     {
         var index = await silo.PutAsync("few", "signers");
         await using var hasty = await PbftClient.ConnectAsync(
-            new() { Endpoint = silo.Address, RequestTimeout = TimeSpan.FromMilliseconds(300) },
+            new() { Endpoints = [new(silo.Address)], RequestTimeout = TimeSpan.FromMilliseconds(300) },
             Cancelled
         );
         await Task.WhenAll(silo.SetFaultAsync(2, "silent"), silo.SetFaultAsync(3, "silent"));
@@ -159,5 +174,34 @@ public sealed class ReceiptClientTests(LedgerSilo silo) : IClassFixture<LedgerSi
 
         Assert.True(Assert.IsType<PbftTimeoutException>(failure).MayHaveExecuted);
         Assert.Equal(["replica 0", "replica 1", "replica 2"], proven.Signers);
+    }
+
+    private sealed class CountingClient(IPbftClient inner) : DelegatingPbftClient(inner)
+    {
+        public int Requests { get; private set; }
+
+        public int Reads { get; private set; }
+
+        protected override Task<BundleAnswer> OnSubmitAsync(
+            IPbftClient target,
+            string? service,
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
+        {
+            Requests++;
+            return base.OnSubmitAsync(target, service, operations, cancellationToken);
+        }
+
+        protected override Task<BundleAnswer> OnQueryAsync(
+            IPbftClient target,
+            string? service,
+            IReadOnlyList<ReadOnlyMemory<byte>> operations,
+            CancellationToken cancellationToken
+        )
+        {
+            Reads++;
+            return base.OnQueryAsync(target, service, operations, cancellationToken);
+        }
     }
 }

@@ -76,18 +76,18 @@ public sealed class ReceiptCommandTests(LedgerSilo silo) : IClassFixture<LedgerS
         "900"u8.CopyTo(body.AsSpan(body.AsSpan().LastIndexOf("100"u8)));
         var lastLine = text[(text.LastIndexOf('—'))..];
 
-        await RefusesAsync($"{receipt.WithBody(body)}", "Its call or result was changed");
+        await RefusesAsync($"{receipt.WithBody(body)}", "The entry's call or result was changed");
         await RefusesAsync(
             text.Replace($"index {receipt.Index}", "index 0", StringComparison.Ordinal),
             "not in the ledger"
         );
         await RefusesAsync(text[..^lastLine.Length], "Only 2 members of epoch 0 have signed it, and 3 must.");
-        await RefusesAsync(text[..100], "It is cut off");
+        await RefusesAsync(text[..100], "The receipt is truncated");
         await RefusesAsync(
             text.Replace($"{silo.Client.Cluster.Id}", "other", StringComparison.Ordinal),
             "from the log"
         );
-        await RefusesAsync("", "It is no receipt");
+        await RefusesAsync("", "The text is not a receipt");
 
         async Task RefusesAsync(string changed, string reason)
         {

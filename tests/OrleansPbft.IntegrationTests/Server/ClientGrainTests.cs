@@ -74,7 +74,7 @@ public sealed class ClientGrainTests
         Assert.Equal(3L + late, BinaryPrimitives.ReadInt64LittleEndian(after.Results[0].Data.Span));
 
         // On a busy machine, a call can miss the short time-out even with a quorum.
-        async Task<BundleOutcome> SubmitUntilAnsweredAsync()
+        async Task<BundleAnswer> SubmitUntilAnsweredAsync()
         {
             for (var attempt = 1; ; attempt++)
             {
@@ -187,7 +187,7 @@ public sealed class ClientGrainTests
     /// Repeats reads a few times while any of them is ordered, and returns the last outcomes. A client rightly orders a
     /// read that has waited for half a second, and a busy machine can pause this process for so long.
     /// </summary>
-    private static async Task<BundleOutcome[]> ReadUntilUnorderedAsync(Func<Task<BundleOutcome[]>> read)
+    private static async Task<BundleAnswer[]> ReadUntilUnorderedAsync(Func<Task<BundleAnswer[]>> read)
     {
         var outcomes = await read();
         for (var left = 4; left > 0 && outcomes.Any(static outcome => outcome.Path == AnswerPath.Ordered); left--)

@@ -42,7 +42,7 @@ public sealed class OperatorAccessTests : IAsyncLifetime
         builder.Logging.ClearProviders().AddProvider(_log);
         builder.UseOrleans(silo =>
             silo.UseSmallDirectoryCache()
-                .UseOneProcess()
+                .UseSingleSiloClustering()
                 .AddPbftFederationMember(_members[0])
                 .AddPbftEndpoints("http://127.0.0.1:0")
         );

@@ -41,6 +41,78 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    public void Typed_defaults_apply_unless_a_setting_overrides_them()
+    {
+        using var host = TestHost.BuildSilo(
+            static silo => silo.AddPbftLocalCluster().Services.AddSingleton(new LocalDefaults(SetDefaults)),
+            ["--Pbft:LedgerMiB=32"]
+        );
+
+        var options = host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
+
+        Assert.Equal((32, 500), (options.Protocol.LedgerMiB, options.Protocol.MaxStateMiB));
+        Assert.Equal($"domain=bank keys={new ClientId(7)} roles=teller", options.RoleAuthority);
+
+        static void SetDefaults(PbftOptions defaults)
+        {
+            (defaults.LedgerMiB, defaults.MaxStateMiB) = (16, 500);
+            defaults.RoleAuthorities =
+            [
+                new()
+                {
+                    Domain = "bank",
+                    Keys = [new(7)],
+                    Roles = ["teller"],
+                },
+            ];
+        }
+    }
+
+    [Theory]
+    [InlineData("bank", "a,b", "The role 'a,b'")]
+    [InlineData("bank roles=admin", "a", "The domain 'bank roles=admin'")]
+    [InlineData("shop", "a", "lists the domain 'shop' twice")]
+    [InlineData(null, "a", "without a Domain")]
+    public void A_typed_role_authority_is_refused_instead_of_being_reinterpreted(
+        string? domain,
+        string role,
+        string problem
+    )
+    {
+        RoleAuthorityOptions[] authorities =
+        [
+            new() { Domain = "shop", Keys = [new(1)] },
+            new()
+            {
+                Domain = domain,
+                Keys = [new(2)],
+                Roles = [role],
+            },
+        ];
+
+        var refusal = Assert.Throws<OptionsValidationException>(() =>
+        {
+            using var host = TestHost.BuildSilo(
+                silo => silo.AddPbftLocalCluster(options => options.RoleAuthorities = authorities),
+                []
+            );
+            return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
+        });
+
+        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void The_setting_of_the_role_authorities_fills_the_typed_options()
+    {
+        var options = Bind(new() { ["Pbft:RoleAuthority"] = $"domain=bank keys={new ClientId(7)} roles=b,a" });
+
+        var authority = Assert.Single(options.RoleAuthorities);
+        Assert.Equal(("bank", new ClientId(7)), (authority.Domain, Assert.Single(authority.Keys)));
+        Assert.Equal(["a", "b"], authority.Roles);
+    }
+
+    [Fact]
     public void Every_setting_reaches_the_protocol()
     {
         var options = Bind(
@@ -276,7 +348,7 @@ public sealed class OptionsTests
             StringComparison.Ordinal
         );
         Assert.Contains(
-            "Call AddPbftReplica(folder) before it",
+            "Call AddPbftOrleansClusterMember(folder) before it",
             Refusal(static silo => silo.AddPbftLocalCluster().UseReplicaTls()),
             StringComparison.Ordinal
         );

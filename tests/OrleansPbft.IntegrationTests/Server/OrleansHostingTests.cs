@@ -53,8 +53,8 @@ public sealed class OrleansHostingTests : IAsyncDisposable
         var copy = CopyOf(_silos.Folders[0]);
         var first = AddressOf(await _silos.StartAsync(_silos.Folders[0]));
 
-        await AssertRefusedAsync($"replica-0 runs already, at {first.Endpoint}", copy);
-        await AssertRefusedAsync("has another cluster file", others[1]);
+        await AssertRefusedAsync($"replica-0 is already running, at {first.Endpoint}", copy);
+        await AssertRefusedAsync("has a different cluster file", others[1]);
         await AssertRefusedAsync("This silo seems to run already", copy, silo =>
             silo.ConfigureEndpoints(IPAddress.Loopback, first.Endpoint.Port, gatewayPort: 0)
         );
@@ -68,7 +68,7 @@ public sealed class OrleansHostingTests : IAsyncDisposable
     public Task A_starting_silo_is_refused_if_a_copy_of_its_member_becomes_active_first()
     {
         var copy = CopyOf(_silos.Folders[0]);
-        return AssertRefusedAsync("replica-0 runs already", _silos.Folders[0], silo =>
+        return AssertRefusedAsync("replica-0 is already running", _silos.Folders[0], silo =>
             silo.AddStartupTask(
                 (_, _) => Task.Run(() => _silos.StartAsync(copy), CancellationToken.None),
                 ServiceLifecycleStage.BecomeActive - 1

@@ -40,7 +40,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task Pbft_endpoints_are_guarded_and_the_applications_endpoints_are_not()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
+            silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0")
         );
         var payment = new { value = "5" };
 
@@ -58,7 +58,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         using var stranger = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
         using var paid = await _http.PutAsJsonAsync($"{Ours(app)}/v1/kv/alice", payment, Cancelled);
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(app) }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoints = [new(Ours(app))] }, Cancelled);
 
         Assert.Equal(new("bob", 7), await own.Content.ReadFromJsonAsync<Entry>(Cancelled));
         Assert.False(own.Headers.Contains("Content-Security-Policy"));
@@ -76,13 +76,13 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task A_silo_with_another_service_accepts_operations_but_has_no_key_value_api()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess()
+            silo.UseSingleSiloClustering()
                 .AddPbftLocalCluster()
                 .AddService<NondeterministicStore>()
                 .AddPbftEndpoints("http://127.0.0.1:0")
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
-        await using var client = await PbftClient.ConnectAsync(new() { Endpoint = Ours(app) }, Cancelled);
+        await using var client = await PbftClient.ConnectAsync(new() { Endpoints = [new(Ours(app))] }, Cancelled);
 
         using var store = await _http.GetAsync($"{Ours(app)}/v1/kv/a", Cancelled);
         var malformed = await client.SubmitAsync([new byte[] { 0xCF }], Cancelled);
@@ -105,7 +105,7 @@ public sealed class OwnHostTests : IAsyncDisposable
         var patience = TimeSpan.FromSeconds(40);
 
         var app = await StartAsync(silo =>
-            silo.UseOneProcess()
+            silo.UseSingleSiloClustering()
                 .AddPbftFederationMember(_members[0], pbft =>
                     pbft.Protocol = pbft.Protocol with { RequestTimeout = patience }
                 )
@@ -130,8 +130,10 @@ public sealed class OwnHostTests : IAsyncDisposable
         var app = await StartAsync(
             silo =>
                 _ = isFederation
-                    ? silo.UseOneProcess().AddPbftFederationMember(_members[0]).AddPbftEndpoints("http://127.0.0.1:0")
-                    : silo.UseOneProcess().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
+                    ? silo.UseSingleSiloClustering()
+                        .AddPbftFederationMember(_members[0])
+                        .AddPbftEndpoints("http://127.0.0.1:0")
+                    : silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
             token
         );
         if (token.Length == 0)
@@ -170,7 +172,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task Every_endpoint_can_resolve_its_injected_services()
     {
         var app = await StartAsync(static silo =>
-            silo.UseOneProcess()
+            silo.UseSingleSiloClustering()
                 .AddPbftLocalCluster(static options => options.FaultInjection.Enabled = true)
                 .AddPbftEndpoints("http://127.0.0.1:0")
         );
@@ -210,12 +212,12 @@ public sealed class OwnHostTests : IAsyncDisposable
     {
         var apps = await StartFourAsync(
             (silo, folder, port) =>
-                silo.UseMembershipFile(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0)
-                    .AddPbftReplica(folder)
+                silo.UseFileClustering(Path.Combine(_folder.FullName, "silos.json"), "dice", port, gatewayPort: 0)
+                    .AddPbftOrleansClusterMember(folder)
                     .AddPbftEndpoints()
         );
         await using var client = await PbftClient.ConnectAsync(
-            new() { Endpoint = Ours(apps[2]), RequestTimeout = SafetyNet.Limit },
+            new() { Endpoints = [new(Ours(apps[2]))], RequestTimeout = SafetyNet.Limit },
             Cancelled
         );
 
@@ -231,7 +233,7 @@ public sealed class OwnHostTests : IAsyncDisposable
     public async Task In_a_federation_the_silo_that_asked_names_the_operation_that_is_not_deterministic()
     {
         var apps = await StartFourAsync(
-            static (silo, folder, _) => silo.UseOneProcess().AddPbftFederationMember(folder)
+            static (silo, folder, _) => silo.UseSingleSiloClustering().AddPbftFederationMember(folder)
         );
         _http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
 

@@ -37,7 +37,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
         await using var client = await PbftClient.ConnectAsync(
             new()
             {
-                Endpoint = _address,
+                Endpoints = [new(_address)],
                 RequestTimeout = SafetyNet.Limit,
                 RetransmitAfter = SafetyNet.Limit,
                 MaxRetransmitAfter = SafetyNet.Limit,

@@ -51,7 +51,10 @@ public sealed class RequestPathTests
         builder.ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
-            (_, silo) => Observe(silo.AddPbftReplica(folders[Interlocked.Increment(ref started)], TestSilo.BePatient))
+            (_, silo) =>
+                Observe(
+                    silo.AddPbftOrleansClusterMember(folders[Interlocked.Increment(ref started)], TestSilo.BePatient)
+                )
         );
         await using var orleans = builder.Build();
         await orleans.DeployAsync(Cancelled);
@@ -109,7 +112,7 @@ public sealed class RequestPathTests
             return call.Invoke();
         };
 
-        await using (var client = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, Cancelled))
+        await using (var client = await PbftClient.ConnectAsync(new() { Endpoints = [new(silo.Address)] }, Cancelled))
         {
             await client.SubmitAsync(KeyValueOperation.Increment("a"), Cancelled);
             var first = activation!;

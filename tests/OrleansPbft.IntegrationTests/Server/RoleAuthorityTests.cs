@@ -83,7 +83,10 @@ public sealed class RoleAuthorityTests : IDisposable
         );
         var (folder, path) = (Path.Combine(_directory, "replica-0"), Path.Combine(_directory, "cluster.json"));
 
-        var cluster = ClusterOf(silo => silo.AddPbftReplica(folder), $"--Pbft:RoleAuthority={Bob},{Alice}");
+        var cluster = ClusterOf(
+            silo => silo.AddPbftOrleansClusterMember(folder),
+            $"--Pbft:RoleAuthority={Bob},{Alice}"
+        );
         var shown = await ConsoleRun.OfAsync("keys", "show", path);
         var json = await File.ReadAllTextAsync(path, TestContext.Current.CancellationToken);
 
@@ -93,10 +96,10 @@ public sealed class RoleAuthorityTests : IDisposable
             ClusterFile.Parse(json.Replace($",{Bob}", "", StringComparison.Ordinal))
         );
         Assert.Throws<OptionsValidationException>(() =>
-            ClusterOf(silo => silo.AddPbftReplica(folder), $"--Pbft:RoleAuthority={Bob}")
+            ClusterOf(silo => silo.AddPbftOrleansClusterMember(folder), $"--Pbft:RoleAuthority={Bob}")
         );
         Assert.Throws<OptionsValidationException>(() =>
-            ClusterOf(silo => silo.AddPbftReplica(folder, static options => options.RoleAuthority = Bob))
+            ClusterOf(silo => silo.AddPbftOrleansClusterMember(folder, static options => options.RoleAuthority = Bob))
         );
         var asFederation = Assert.Throws<OptionsValidationException>(() =>
             ClusterOf(silo => silo.AddPbftFederationMember(folder))
@@ -107,7 +110,7 @@ public sealed class RoleAuthorityTests : IDisposable
     /// <summary>Builds a host without starting it.</summary>
     private static EpochContext ClusterOf(Action<ISiloBuilder> configure, params string[] arguments)
     {
-        using var host = TestHost.BuildSilo(silo => configure(silo.UseOneProcess()), arguments);
+        using var host = TestHost.BuildSilo(silo => configure(silo.UseSingleSiloClustering()), arguments);
         return host.Services.GetRequiredService<CurrentEpoch>().Cluster;
     }
 }

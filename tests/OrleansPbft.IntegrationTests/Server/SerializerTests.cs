@@ -113,7 +113,7 @@ public sealed class SerializerTests : IDisposable
             new PbftOperationException(ExecutionStatus.ResultTooLarge, "large"),
             new PbftNoReceiptException(17, "No quorum has signed."),
             new PbftRetiredKeysException("aged"),
-            new PbftEventsExpiredException("Account", new(128, 3, 1)),
+            new PbftEventsExpiredException("Account", new(new(128), 3, 1)),
             new PbftRefusedException(429, "busy", "later"),
         ];
 

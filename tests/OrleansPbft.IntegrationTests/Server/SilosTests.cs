@@ -32,7 +32,7 @@ public sealed class SilosTests : IAsyncLifetime
             (_, silo) =>
             {
                 var folder = _folders[Interlocked.Increment(ref started) % Replicas];
-                silo.AddPbftReplica(folder, static options =>
+                silo.AddPbftOrleansClusterMember(folder, static options =>
                 {
                     options.FaultInjection.Enabled = true;
                     options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };

@@ -78,7 +78,7 @@ public sealed class TelemetryTests
         await using var silo = await TestSilo.StartWithAsync(static silo =>
             silo.AddPbftLocalCluster(TestSilo.BePatient).AddPbftEndpoints(TestSilo.AnyPort)
         );
-        await using var outside = await PbftClient.ConnectAsync(new() { Endpoint = silo.Address }, cancelled);
+        await using var outside = await PbftClient.ConnectAsync(new() { Endpoints = [new(silo.Address)] }, cancelled);
         using var caller = Client.Spans.Adopt(
             new(ActivityTraceId.CreateRandom(), ActivitySpanId.CreateRandom(), ActivityTraceFlags.Recorded)
         )!;

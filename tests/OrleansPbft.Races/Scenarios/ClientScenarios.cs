@@ -71,7 +71,7 @@ internal static class ClientScenarios
     /// <summary>A client, and a cluster that answers each operation with its text.</summary>
     private sealed class World
     {
-        private readonly SortedDictionary<string, Task<OperationOutcome>> _calls = [];
+        private readonly SortedDictionary<string, Task<OperationAnswer>> _calls = [];
         private readonly Dictionary<string, RequestId> _sent = [];
         private readonly int _firstAnswering;
 
@@ -129,7 +129,7 @@ internal static class ClientScenarios
                 );
         }
 
-        private string OutcomeOf(string operation, Task<OperationOutcome> call)
+        private string OutcomeOf(string operation, Task<OperationAnswer> call)
         {
             switch (call.Exception?.InnerException)
             {

@@ -124,12 +124,12 @@ public sealed class GeneratedClientTests : IAsyncLifetime
         var orleans = _silo.Services.GetRequiredService<IClusterClient>();
         await using var authority = await PbftClient.ConnectAsync(options.UseOrleans(orleans), Cancelled);
         var relay = KeyConsent.Create(_silo.Services.GetRequiredService<CallerKey>().Keys, "relay@bank");
-        await authority.EnrollAsync(relay, "relay@bank", [], Cancelled);
+        await authority.EnrollClientAsync(relay, "relay@bank", [], Cancelled);
 
         await Desk("original").Save(new());
         await using var client = await TypeScript.StartAsync("signed-client.js", Address);
         var user = KeyConsent.Parse((await client.LineAsync("enroll ")).Split(' ')[1]);
-        await authority.EnrollUserAsync(user, "ada@bank", [], Cancelled);
+        await authority.EnrollSigningUserAsync(user, "ada@bank", [], Cancelled);
         await client.TypeLineAsync("done");
 
         await client.LineAsync("revoke");

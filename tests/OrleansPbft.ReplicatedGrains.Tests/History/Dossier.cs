@@ -62,9 +62,9 @@ public sealed class DossierState
     Roles = "auditor"
 )]
 public sealed class Dossier(
-    [FromKeyedServices("files")] IDurableDictionary<string, DossierAddress> files,
-    [FromKeyedServices("labels")] IDurableSet<string> labels,
-    [FromKeyedServices("pages")] IDurableList<string> pages
+    [FromKeyedServices("files")] IReplicatedDictionary<string, DossierAddress> files,
+    [FromKeyedServices("labels")] IReplicatedSet<string> labels,
+    [FromKeyedServices("pages")] IReplicatedList<string> pages
 ) : ReplicatedGrain<DossierState>, IDossier, IRemindable
 {
     [Id(0)]

@@ -72,7 +72,7 @@ public sealed class ErasureTests
         foreach (var entry in history.Entries.Where(static entry => entry.Cause == HistoryCause.Call))
             EraseInLedger(
                 ServiceJson.Decode<long>(
-                    _grains.Ledger.Inspect(new FindEntry(entry.Sequence, entry.Operation).Encode())
+                    _grains.Ledger.Inspect(new FindEntry(entry.Sequence.Value, entry.Operation).Encode())
                 )
             );
         _grains.Call(CallOf(nameof(IDossier.Close), true, true));

@@ -111,11 +111,11 @@ public sealed class HistoryStorageTests
         var grains = Start(second, old.Export());
 
         grains.Time += TimeSpan.FromDays(days ?? KeepHistoryAttribute.MaxDays);
-        grains.RunReminders();
+        grains.RunScheduledWork();
         Assert.Single((await ReadAsync(grains)).Entries);
 
         grains.Time += TimeSpan.FromHours(1);
-        grains.RunReminders();
+        grains.RunScheduledWork();
         Assert.Equal(days is null ? 0 : 1, (await ReadAsync(grains)).ExpiredThrough);
     }
 
@@ -176,7 +176,7 @@ public sealed class HistoryStorageTests
         );
 
         grains.Time += TimeSpan.FromDays(2);
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         Assert.Empty((await ReadAsync(grains)).Entries);
     }
@@ -190,7 +190,7 @@ public sealed class HistoryStorageTests
         Assert.Contains("secret", grains.Export(), StringComparison.Ordinal);
 
         grains = Start(typeof(Dossier), Import(typeof(Dossier), grains.Export()));
-        grains.RunReminders();
+        grains.RunScheduledWork();
 
         Assert.DoesNotContain("secret", grains.Export(), StringComparison.Ordinal);
     }

@@ -22,7 +22,7 @@ public sealed class HistoryTests
             (1, _grains.Time, "Rename", "Dossier/a", HistoryNotes.None),
             (entry.Number, entry.Time, entry.Method, entry.CallingGrain, entry.Notes)
         );
-        Assert.Equal(new($"{_grains.Client}", "ann"), entry.Caller);
+        Assert.Equal(new(_grains.Client, "ann"), entry.Caller);
         Assert.Equal(["Set title inner"], ChangesOf(entry));
         Assert.True(Assert.Single(entry.Events!).TryGet<DossierRenamed>(out var renamed));
         Assert.Equal("inner", renamed.Title);
@@ -63,7 +63,7 @@ public sealed class HistoryTests
         await Dossier.FillLater(1, 1);
         _grains.SignInAs("poller", "auditor");
         _grains.Time += TimeSpan.FromMinutes(1);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         var entries = (await ReadAsync())
             .Entries.Concat((await ReadAsync(key: "archive")).Entries)
@@ -90,10 +90,10 @@ public sealed class HistoryTests
         var user = new ClaimsPrincipal(new ClaimsIdentity([new(ClaimTypes.NameIdentifier, "ada")], "test"));
         await _grains.ForUser(user, "bank").GetGrain<IDossier>("a").FillLater(1, 1);
         _grains.AllowUsers(null);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         var entries = (await ReadAsync()).Entries;
-        Assert.Equal(new($"{_grains.Client}", "ann", "ada@bank"), entries[1].Caller);
+        Assert.Equal(new(_grains.Client, "ann", "ada@bank"), entries[1].Caller);
         Assert.Equal(("ada@bank", HistoryNotes.CallerRevoked), (entries[0].Caller!.User, entries[0].Notes));
     }
 
@@ -153,7 +153,7 @@ public sealed class HistoryTests
     {
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => Dossier.Fill(130, 4000));
         await Dossier.FillLater(130, 4000);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         Assert.Contains("writes too much", refusal.Message, StringComparison.Ordinal);
         Assert.Contains(await ReadAllAsync(new()), static entry => entry.Notes.HasFlag(HistoryNotes.Abridged));

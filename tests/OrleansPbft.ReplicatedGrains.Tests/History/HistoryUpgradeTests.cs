@@ -197,9 +197,9 @@ public sealed class HistoryUpgradeTests
     }
 
     private sealed class First(
-        [FromKeyedServices("cards")] IDurableDictionary<string, OldCard> cards,
+        [FromKeyedServices("cards")] IReplicatedDictionary<string, OldCard> cards,
         [PersistentState("draft")] IPersistentState<OldCard> draft,
-        [FromKeyedServices("tags")] IDurableSet<string> tags
+        [FromKeyedServices("tags")] IReplicatedSet<string> tags
     ) : Patron<OldCard>
     {
         [Id(0)]
@@ -218,7 +218,7 @@ public sealed class HistoryUpgradeTests
     }
 
     [Retired(1), RetiredState("draft"), RetiredState("tags")]
-    private sealed class Second([FromKeyedServices("cards")] IDurableDictionary<string, NewCard> cards)
+    private sealed class Second([FromKeyedServices("cards")] IReplicatedDictionary<string, NewCard> cards)
         : Patron<NewCard>
     {
         [Id(0)]
@@ -235,7 +235,8 @@ public sealed class HistoryUpgradeTests
     }
 
     [Retired(1), RetiredState("draft"), RetiredState("tags")]
-    private sealed class Third([FromKeyedServices("cards")] IDurableDictionary<string, NewCard> cards) : Patron<NewCard>
+    private sealed class Third([FromKeyedServices("cards")] IReplicatedDictionary<string, NewCard> cards)
+        : Patron<NewCard>
     {
         [Id(0)]
         private int _cents;

@@ -49,7 +49,7 @@ public sealed class HostileHistoryTests
     public async Task The_padding_of_a_one_way_call_displaces_only_itself()
     {
         await Book.PayLater(7, notes: 120, chars: 4000);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         List<HistoryEntry> entries = [];
         for (long? after = 1; after is not null; )
@@ -70,7 +70,7 @@ public sealed class HostileHistoryTests
     public async Task Large_events_do_not_displace_a_small_change()
     {
         await Book.AdvertiseLater(events: 35);
-        _grains.RunReminders();
+        _grains.RunScheduledWork();
 
         var entries = (await ReadAsync<ICashbook>(new() { Parts = HistoryParts.Values })).Entries;
 
@@ -130,7 +130,7 @@ public sealed class HostileHistoryTests
     }
 
     [KeepHistory, AllowRead(GrainData.History | GrainData.State | GrainData.Events)]
-    public sealed class Cashbook([FromKeyedServices("notes")] IDurableDictionary<int, string> texts)
+    public sealed class Cashbook([FromKeyedServices("notes")] IReplicatedDictionary<int, string> texts)
         : ReplicatedGrain,
             ICashbook
     {

@@ -235,7 +235,7 @@ public sealed class BasketState
 
 /// <summary>Has no fields, so it exists only while it has a state or an item.</summary>
 [AllowRead(GrainData.Keys | GrainData.State)]
-public sealed class Basket([FromKeyedServices("items")] IDurableList<string> items)
+public sealed class Basket([FromKeyedServices("items")] IReplicatedList<string> items)
     : ReplicatedGrain<BasketState>,
         IBasket
 {

@@ -70,8 +70,8 @@ public sealed class GetterCodeTests
     internal sealed record Tap : Piece;
 
     private sealed class Original(
-        [FromKeyedServices("parts")] IDurableList<Part> parts,
-        [FromKeyedServices("spares")] IDurableList<Part> spares
+        [FromKeyedServices("parts")] IReplicatedList<Part> parts,
+        [FromKeyedServices("spares")] IReplicatedList<Part> spares
     ) : ReplicatedGrain, IMachine
     {
         [Id(0)]
@@ -98,8 +98,8 @@ public sealed class GetterCodeTests
     }
 
     private sealed class Renamed(
-        [FromKeyedServices("parts")] IDurableList<Piece> pieces,
-        [FromKeyedServices("spares")] IDurableList<Piece> reserve
+        [FromKeyedServices("parts")] IReplicatedList<Piece> pieces,
+        [FromKeyedServices("spares")] IReplicatedList<Piece> reserve
     ) : ReplicatedGrain, IMachine
     {
         [Id(0)]
@@ -126,8 +126,8 @@ public sealed class GetterCodeTests
     }
 
     private sealed class Changed(
-        [FromKeyedServices("parts")] IDurableList<Part> parts,
-        [FromKeyedServices("spares")] IDurableList<Part> spares
+        [FromKeyedServices("parts")] IReplicatedList<Part> parts,
+        [FromKeyedServices("spares")] IReplicatedList<Part> spares
     ) : ReplicatedGrain, IMachine
     {
         [Id(0)]

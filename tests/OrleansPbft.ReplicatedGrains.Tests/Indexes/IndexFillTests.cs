@@ -24,7 +24,7 @@ public sealed class IndexFillTests
             asset.StoreAndFind(new("ann"), "ann")
         );
         Assert.IsType<PbftIndexNotReadyException>(unknown.InnerException);
-        tester.RunReminders();
+        tester.RunScheduledWork();
         await asset.StoreAndFind(new("ann"), "ann");
     }
 
@@ -57,7 +57,7 @@ public sealed class IndexFillTests
 
         tester = Start<ExtendedAsset>(tester);
         Assert.Equal(new("Owner", IndexState.Filling, 200, 0), await tester.StatusAsync());
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         var expected = owners
             .Where(static asset => asset.Value is not null)
@@ -77,7 +77,7 @@ public sealed class IndexFillTests
         var changed = Start<HyphenAsset>(old);
 
         await Assert.ThrowsAsync<PbftIndexNotReadyException>(() => changed.PageAsync(Ann));
-        changed.RunReminders();
+        changed.RunScheduledWork();
         Assert.Equal("1", await changed.FindAsync(Ann));
     }
 
@@ -88,7 +88,7 @@ public sealed class IndexFillTests
 
         var refusal = Assert.Throws<InvalidDataException>(() => Start<ServiceAsset>(old, static owner => owner + "n"));
         var next = Start<VersionedAsset>(old, static owner => owner + "n");
-        next.RunReminders();
+        next.RunScheduledWork();
 
         Assert.Matches("Asset/0: the index Owner .* Raise the Version", refusal.Message);
         Assert.Equal("0", await next.FindAsync(Ann));
@@ -101,14 +101,14 @@ public sealed class IndexFillTests
     {
         var first = Start<IndexedAsset>(await StoreAsync<PlainAsset>("ann", "bob"));
         if (wasFilled)
-            first.RunReminders();
+            first.RunScheduledWork();
         var without = Start<PlainAsset>(first);
         await without.Asset("0").Store(null);
         await without.Asset("1").Store(new("ann"));
 
         var again = Start<IndexedAsset>(without);
-        again.RunReminders();
-        without.RunReminders();
+        again.RunScheduledWork();
+        without.RunScheduledWork();
 
         Assert.Equal("1", await again.FindAsync(Ann));
         Assert.DoesNotContain("~index", without.Export(), StringComparison.Ordinal);
@@ -121,7 +121,7 @@ public sealed class IndexFillTests
         Assert.Contains("~meta/Asset/", indexed.Export(), StringComparison.Ordinal);
 
         var without = Start<PlainAsset>(indexed);
-        without.RunReminders();
+        without.RunScheduledWork();
 
         Assert.DoesNotContain("~meta/Asset/", without.Export(), StringComparison.Ordinal);
     }
@@ -131,7 +131,7 @@ public sealed class IndexFillTests
     {
         var tester = Start<FaultyAsset>(await StoreAsync<PlainAsset>("ann", "throw", "loop", "caller", "ann"));
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Equal("0 4", await tester.FindAsync(ValueRange.All));
         Assert.Equal(3, (await tester.PageAsync(Ann)).Unindexed);
@@ -153,11 +153,11 @@ public sealed class IndexFillTests
 
         for (var round = 0; round <= IndexFill.MaxPostponements; round++)
         {
-            Assert.Throws<ReplicasDisagreeException>(tester.RunReminders);
+            Assert.Throws<ReplicasDisagreeException>(tester.RunScheduledWork);
             tester.Time += TimeSpan.FromHours(1);
         }
 
-        tester.RunReminders();
+        tester.RunScheduledWork();
         Assert.Equal("0 1 3", await tester.FindAsync(ValueRange.All));
         Assert.Equal(1, (await tester.StatusAsync()).Unindexed);
     }
@@ -167,7 +167,7 @@ public sealed class IndexFillTests
     {
         var tester = Start<DatedAsset>(await StoreAsync<PlainAsset>("ann"));
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         Assert.Equal(1, (await tester.StatusAsync("Created")).Unindexed);
         await tester.Asset("new").Store(new("ann"));
 
@@ -185,9 +185,9 @@ public sealed class IndexFillTests
 
         tester.PollOnce();
         Assert.Single(new Reminders(tester.Values).All, static work => work.Hold is not null);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
-        Assert.Equal("counter", await tester.FindAsync(ValueRange.Of("red", 2), "Look"));
+        Assert.Equal("counter", await tester.FindAsync(ValueRange.Of(("red", 2)), "Look"));
     }
 
     [Fact]
@@ -266,7 +266,7 @@ public sealed class IndexFillTests
         Assert.DoesNotContain(store.State.Rows, static row => row.KeySpan.IndexOf("~meta/Asset/"u8) >= 0);
         var tester = Start<HyphenAsset>();
         tester.Import(TestReplica.Export(store.State));
-        tester.RunReminders();
+        tester.RunScheduledWork();
         Assert.Equal("0", await tester.FindAsync(Ann));
     }
 
@@ -303,14 +303,14 @@ public sealed class IndexFillTests
         var runs = 0;
         var plain = await StoreAsync<PlainAsset>(Enumerable.Repeat("ann", 150).Append("differ"));
         var filling = Start<ServiceAsset>(plain, owner => owner == "differ" ? $"{runs++}" : owner);
-        Assert.Throws<ReplicasDisagreeException>(filling.RunReminders);
+        Assert.Throws<ReplicasDisagreeException>(filling.RunScheduledWork);
         var fill = Assert.Single(new Reminders(filling.Values).All);
         Assert.Equal(1, fill.Postponements);
         var next = Start<IndexedAsset>();
         next.Time = DateTimeOffset.UnixEpoch.AddTicks(fill.Due * TimeSpan.TicksPerMicrosecond);
 
         next.Import(filling.Export());
-        next.RunReminders();
+        next.RunScheduledWork();
 
         Assert.Equal(IndexState.Ready, (await next.StatusAsync()).State);
         Assert.Empty(new Reminders(next.Values).All);
@@ -328,7 +328,7 @@ public sealed class IndexFillTests
         plain.PollOnce();
 
         Assert.InRange(plain.Values.Keys("~meta/Asset/").Count(), 1, GrainScan.MaxSliceGrains - 1);
-        plain.RunReminders();
+        plain.RunScheduledWork();
         Assert.Empty(plain.Values.Keys("~meta/Asset/"));
     }
 

@@ -115,7 +115,7 @@ public sealed class IndexTests
     {
         await AssertRefusedAsync("It has: Look, Owner", () => _tester.PageAsync(Ann, "owner"));
         await AssertRefusedAsync("uses 2 parts", () => _tester.PageAsync(Ann.From("b")));
-        await AssertRefusedAsync("no string", () => _tester.PageAsync(Ann.StartingWith("1"), "Look"));
+        await AssertRefusedAsync("not a string", () => _tester.PageAsync(Ann.StartingWith("1"), "Look"));
         await AssertRefusedAsync("cursor is malformed", () => _tester.PageAsync(Ann, after: "?"));
         await AssertRefusedAsync("cursor is malformed", () => _tester.PageAsync(Ann, after: "_w"));
         await AssertRefusedAsync("1 to 1000", () => _tester.PageAsync(Ann, limit: 0));
@@ -162,7 +162,7 @@ public sealed class IndexTests
     [Fact]
     public void The_check_of_a_class_reports_each_invalid_index() =>
         Assert.Matches(
-            "(?s)Cached uses _cached.*Owned has OwnerOnly.*Readable is an index.*Shared .* instance.*Unmarked .* no index.*Weight .* no stored order.*Wide has 9 parts",
+            "(?s)Cached uses _cached.*Owned has OwnerOnly.*Readable is an index.*Shared .* instance.*Unmarked .* not an index.*Weight .* no stored order.*Wide has 9 parts",
             Assert.Throws<NotSupportedException>(static () => Start<InvalidAsset>()).Message
         );
 

@@ -50,12 +50,14 @@ public sealed class KeyLayoutTests
                 .Message
         );
 
+    private static ValueRange RangeOf(object[] parts) => new(new([.. parts.SelectMany(KeyLayout.Format)]));
+
     private static void Check<TKey>(Func<string, TKey> keyOf, params object[] leading)
     {
-        var head = ValueRange.Of(leading);
+        var head = RangeOf(leading);
         foreach (var bound in Texts)
         {
-            Expect(ValueRange.Of([.. leading, bound]), text => text == bound);
+            Expect(RangeOf([.. leading, bound]), text => text == bound);
             Expect(head.StartingWith(bound), text => text.StartsWith(bound, StringComparison.Ordinal));
             Expect(head.From(bound), text => !IsBefore(text, bound));
             Expect(head.Before(bound), text => IsBefore(text, bound));

@@ -178,7 +178,7 @@ internal static class Athletes
     }
 
     [Retired(2)]
-    public sealed class WithDurableList([FromKeyedServices("attendance")] IDurableList<int> attendance)
+    public sealed class WithDurableList([FromKeyedServices("attendance")] IReplicatedList<int> attendance)
         : ClubGrain,
             IAthlete
     {

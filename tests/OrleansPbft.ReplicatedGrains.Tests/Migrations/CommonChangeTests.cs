@@ -52,7 +52,7 @@ public sealed class CommonChangeTests
         var tester = await UpgradeAsync<WithDurableList>(visits: 3000);
 
         await Assert.ThrowsAsync<PbftMigrationPendingException>(Athlete(tester, "ada").Train);
-        tester.RunReminders();
+        tester.RunScheduledWork();
         await Athlete(tester, "ada").Train();
         await AssertClubWorksAsync(tester, string.Join(' ', Enumerable.Repeat("MoveVisits", 6)));
 
@@ -102,7 +102,7 @@ public sealed class CommonChangeTests
         var tester = Upgrade<RepairedScorer>(old);
 
         await tester.GetGrain<IScorer>("ada").Score(points: 10, times: 1);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal((3, 1000), await old.GetGrain<IScorer>("alan").Read());
         await AssertHistoryAsync<IScorer>(tester, "ada", "Recount");
@@ -132,7 +132,7 @@ public sealed class CommonChangeTests
     /// <summary>Checks index, events and histories before the reminders would visit each grain, and then runs those.</summary>
     private static async Task AssertClubWorksAsync(ReplicatedGrainTester tester, string migrations)
     {
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         var status = await tester.GetMigrationStatusAsync<IAthlete>(cancellationToken: Cancelled);
         Assert.Equal((false, 0), (status.IsScanning, status.Failed));
@@ -147,7 +147,7 @@ public sealed class CommonChangeTests
         }
 
         tester.Time += TimeSpan.FromDays(1);
-        tester.RunReminders();
+        tester.RunScheduledWork();
     }
 
     /// <summary>Asserts that only the upgrade has converted a grain, and that its history leads to its state.</summary>

@@ -52,11 +52,11 @@ public sealed class HeldWorkTests
 
         // The fill is due only now, so all older work is tried before it.
         tester.Time -= TimeSpan.FromMilliseconds(500);
-        tester.RunReminders();
+        tester.RunScheduledWork();
         var others = $"{await LogAsync(tester, "1")}, {await LogAsync(tester, "3")}";
         var (held, state) = (await LogAsync(tester, "0") + await LogAsync(tester, "2"), StateOf(tester, "0"));
         tester.Time += TimeSpan.FromMilliseconds(500);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal(("", "grant-0 revoke, revoke"), (held, others));
         Assert.Contains(
@@ -77,10 +77,10 @@ public sealed class HeldWorkTests
         await Sender(tester).Call("a", "later");
         await tester.GetGrain<IGate>("a").Remind(isCancelled: false);
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         var oldest = new HeldWork(tester.Values).Oldest;
         tester = Upgrade<MigratedGate>(tester);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Matches("^Gate/a.(Take|ReceiveReminder) waits for the migration 1 ", oldest!.Name);
         Assert.Matches("^(ask ask later|ask later ask)$", await LogAsync(tester, "a")); // a reminder has no order
@@ -91,7 +91,7 @@ public sealed class HeldWorkTests
     {
         var tester = Upgrade<FailingGate>(await StartAsync(["a", "stuck"]));
         await tester.GetGrain<IGate>("a").Remind(isCancelled: false);
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         var before = StateOf(tester, "a");
 
         await tester.GetGrain<IGate>("a").Remind(isCancelled: true);
@@ -108,12 +108,12 @@ public sealed class HeldWorkTests
         var tester = Upgrade<FailingGate>(await StartAsync(["stuck"], subscribers: 1));
         for (var item = 0; item < Items; item++)
             await Sender(tester).Publish($"{item}", padding: 16_000);
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         tester = Upgrade<MigratedGate>(tester);
-        tester.RunReminders();
+        tester.RunScheduledWork();
         await Sender(tester).Publish("last", padding: 0);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         var log = (await LogAsync(tester, "stuck")).Split(' ');
         var kept = log.Length - 2;
@@ -131,15 +131,15 @@ public sealed class HeldWorkTests
         await Sender(old).Call("a", "first");
         await Sender(old).Call("a", "second");
         var closed = UpgradeAfterCheck<ClosedGate>(old);
-        Assert.Throws<PbftOperationException>(closed.RunReminders);
+        Assert.Throws<PbftOperationException>(closed.RunScheduledWork);
         closed.Time += TimeSpan.FromSeconds(1);
-        Assert.Throws<PbftOperationException>(closed.RunReminders);
+        Assert.Throws<PbftOperationException>(closed.RunScheduledWork);
 
         var restored = Upgrade<Gate>(closed);
-        restored.RunReminders();
+        restored.RunScheduledWork();
         var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<ClosedGate>(closed));
         var givenUp = Upgrade<ClosedGate>(closed, "work:Gate.Take");
-        Assert.Throws<PbftOperationException>(givenUp.RunReminders);
+        Assert.Throws<PbftOperationException>(givenUp.RunScheduledWork);
 
         Assert.Equal("first second", await LogAsync(restored, "a"));
         Assert.Contains("work:Gate.Take gives up 2 held calls", refusal.Message, StringComparison.Ordinal);
@@ -152,14 +152,14 @@ public sealed class HeldWorkTests
         var old = await StartAsync(["a"], subscribers: 1);
         await Sender(old).Publish("early", padding: 0);
         var numeric = UpgradeAfterCheck<NumericGate>(old);
-        Assert.Throws<PbftOperationException>(numeric.RunReminders);
+        Assert.Throws<PbftOperationException>(numeric.RunScheduledWork);
         var never = new ReplicatedGrainTester(typeof(Dispatcher), typeof(NumericGate));
         await never.GetGrain<IGate>("a").Subscribe();
         await Sender(never).Publish("early", padding: 0);
 
         var restored = UpgradeAfterCheck<Gate>(numeric);
-        restored.RunReminders();
-        Assert.Throws<PbftOperationException>(never.RunReminders);
+        restored.RunScheduledWork();
+        Assert.Throws<PbftOperationException>(never.RunScheduledWork);
 
         Assert.Equal("early", await LogAsync(restored, "a"));
         Assert.Equal("error", await LogAsync(never, "a"));
@@ -174,9 +174,9 @@ public sealed class HeldWorkTests
 
         var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<UriGate>(old));
         var reduced = UpgradeAfterCheck<UriGate>(old);
-        Assert.Throws<PbftOperationException>(reduced.RunReminders);
+        Assert.Throws<PbftOperationException>(reduced.RunScheduledWork);
         var restored = Upgrade<DoubleGate>(reduced);
-        restored.RunReminders();
+        restored.RunScheduledWork();
 
         Assert.Contains("has no observer", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("", await LogAsync(reduced, "a"));
@@ -193,7 +193,7 @@ public sealed class HeldWorkTests
         await Sender(old).Publish("second", padding: 0);
         var tester = UpgradeAfterCheck<NumericGate>(old);
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Equal(
             [
@@ -216,11 +216,11 @@ public sealed class HeldWorkTests
         var old = await StartAsync(["a"], subscribers: 1);
         await Sender(old).Publish("first", padding: 0);
         var tester = UpgradeAfterCheck<NumericGate>(old);
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         await Sender(tester).Publish("second", padding: 0);
         tester.IsStateFull = true;
 
-        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var failure = Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Contains("misses this item", failure.Message, StringComparison.Ordinal);
     }
@@ -233,7 +233,7 @@ public sealed class HeldWorkTests
         var tester = Upgrade<Gate>(old);
 
         await Sender(tester).Call("a", "second");
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("first second", await LogAsync(tester, "a"));
     }
@@ -245,7 +245,7 @@ public sealed class HeldWorkTests
         await Sender(old).Call("a", "first");
         var tester = Upgrade<Members.Till>(old, "*");
 
-        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var failure = Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Contains("has removed the grain type Gate", failure.Message, StringComparison.Ordinal);
         Assert.DoesNotContain("~due/", tester.Export(), StringComparison.Ordinal);

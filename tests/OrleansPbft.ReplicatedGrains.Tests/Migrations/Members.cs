@@ -64,7 +64,7 @@ internal static class Members
         }
     }
 
-    public sealed class First([FromKeyedServices("payments")] IDurableList<Payment> stored) : Member
+    public sealed class First([FromKeyedServices("payments")] IReplicatedList<Payment> stored) : Member
     {
         [Id(0)]
         private string _name = "";
@@ -92,7 +92,7 @@ internal static class Members
 
     /// <summary>Its migration fails for a name without a space.</summary>
     [Retired(0)]
-    public sealed class Split([FromKeyedServices("payments")] IDurableList<Payment> stored) : Member
+    public sealed class Split([FromKeyedServices("payments")] IReplicatedList<Payment> stored) : Member
     {
         [Id(1)]
         private readonly List<int> _visits = [];
@@ -123,7 +123,7 @@ internal static class Members
     }
 
     [Retired(0)]
-    public sealed class Corrected([FromKeyedServices("payments")] IDurableList<Payment> stored) : Member
+    public sealed class Corrected([FromKeyedServices("payments")] IReplicatedList<Payment> stored) : Member
     {
         [Id(1)]
         private readonly List<int> _visits = [];
@@ -149,7 +149,7 @@ internal static class Members
 
     /// <summary>Like <see cref="Corrected"/>, without its migration.</summary>
     [Retired(0)]
-    public sealed class Tidied([FromKeyedServices("payments")] IDurableList<Payment> stored) : Member
+    public sealed class Tidied([FromKeyedServices("payments")] IReplicatedList<Payment> stored) : Member
     {
         [Id(1)]
         private readonly List<int> _visits = [];
@@ -166,8 +166,8 @@ internal static class Members
     /// <summary>Moves a list into a durable list, and a durable list into a dictionary and into another grain.</summary>
     [Retired(0), Retired(1), RetiredState("payments")]
     public sealed class Paged(
-        [FromKeyedServices("visits")] IDurableList<int> visits,
-        [FromKeyedServices("numbers")] IDurableSet<int> numbers
+        [FromKeyedServices("visits")] IReplicatedList<int> visits,
+        [FromKeyedServices("numbers")] IReplicatedSet<int> numbers
     ) : Member
     {
         [Id(4)]
@@ -197,7 +197,7 @@ internal static class Members
 
     /// <summary>Retires a field and a member of its entries, and has no migration.</summary>
     [Retired(0)]
-    public sealed class Purged([FromKeyedServices("payments")] IDurableList<PlainPayment> stored) : Member
+    public sealed class Purged([FromKeyedServices("payments")] IReplicatedList<PlainPayment> stored) : Member
     {
         [Id(1)]
         private readonly List<int> _visits = [];
@@ -207,7 +207,7 @@ internal static class Members
 
     /// <summary>Writes more than a call may for the name "large", and never ends for "endless".</summary>
     [Retired(0), Retired(1), RetiredState("payments")]
-    public sealed class Costly([FromKeyedServices("texts")] IDurableList<string> texts) : Member
+    public sealed class Costly([FromKeyedServices("texts")] IReplicatedList<string> texts) : Member
     {
         protected override string Text => $"{texts.Count}";
 
@@ -221,7 +221,7 @@ internal static class Members
     }
 
     /// <summary>Follows <see cref="Purged"/>, and has its retired field again.</summary>
-    public sealed class Returned([FromKeyedServices("payments")] IDurableList<PlainPayment> stored) : Member
+    public sealed class Returned([FromKeyedServices("payments")] IReplicatedList<PlainPayment> stored) : Member
     {
         [Id(0)]
         private readonly string _name = "";
@@ -255,7 +255,7 @@ internal static class Members
 
     /// <summary>Follows <see cref="Costly"/>.</summary>
     [Retired(0), Retired(1), RetiredState("payments")]
-    public sealed class ReadsPurged([FromKeyedServices("texts")] IDurableList<string> texts) : Member
+    public sealed class ReadsPurged([FromKeyedServices("texts")] IReplicatedList<string> texts) : Member
     {
         protected override string Text => $"{texts.Count}";
 

@@ -84,13 +84,13 @@ public sealed class MigrationScanTests
         var tester = Upgrade<Erratic>(await StoreAsync("ada", "differs", "alan", "grace"));
 
         await Assert.ThrowsAsync<ReplicasDisagreeException>(Member(tester, 1).Describe);
-        Assert.Throws<ReplicasDisagreeException>(tester.RunReminders);
+        Assert.Throws<ReplicasDisagreeException>(tester.RunScheduledWork);
         Assert.Equal("alan", await Member(tester, 2).Describe()); // while the scan waits
         // In the last round the scan passes the grain, and its second pass tries that grain again.
         for (var round = 0; round <= GrainScan.MaxPostponements; round++)
         {
             tester.Time += TimeSpan.FromHours(1);
-            Assert.Throws<ReplicasDisagreeException>(tester.RunReminders);
+            Assert.Throws<ReplicasDisagreeException>(tester.RunScheduledWork);
         }
 
         var status = await StatusAsync(tester);
@@ -128,7 +128,7 @@ public sealed class MigrationScanTests
         tester.IsStateFull = true;
 
         await Assert.ThrowsAsync<PbftMigrationPendingException>(Member(tester, 0).Describe);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("small 3 3 True", await Member(tester, 0).Describe());
         Assert.Equal("large 120 120 True", await Member(tester, 1).Describe());
@@ -148,7 +148,7 @@ public sealed class MigrationScanTests
         var (tester, projection) = await UpgradeAsync<Shouting>(rig.Tester);
         await rig.GrainOf("a").LabelLength(); // migrates this grain
         await ProjectionRig.WaitForFailureAsync(projection, "are being migrated");
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Equal(2, await ProjectionRig.WaitAsync(projection)); // the state, and the collection that it may fill
         Assert.Contains("TEA", Labels());
@@ -157,7 +157,7 @@ public sealed class MigrationScanTests
         );
 
         (tester, projection) = await UpgradeAsync<Tolerant>(tester);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal(0, await ProjectionRig.WaitAsync(projection));
         Assert.Equal(["BAD", "TEA"], Labels());
@@ -205,7 +205,7 @@ public sealed class MigrationScanTests
         private void Copy([FromField(0)] string name) => _label = name == "differs" ? CountRuns() : name;
     }
 
-    private sealed class Shouting([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+    private sealed class Shouting([FromKeyedServices("items")] IReplicatedDictionary<string, int> items)
         : ProjectedGrain(items)
     {
         [Migration(1)]
@@ -213,7 +213,7 @@ public sealed class MigrationScanTests
             State.Label = State.Label == "bad" ? throw new InvalidOperationException() : State.Label.ToUpperInvariant();
     }
 
-    private sealed class Tolerant([FromKeyedServices("items")] IDurableDictionary<string, int> items)
+    private sealed class Tolerant([FromKeyedServices("items")] IReplicatedDictionary<string, int> items)
         : ProjectedGrain(items)
     {
         [Migration(1)]

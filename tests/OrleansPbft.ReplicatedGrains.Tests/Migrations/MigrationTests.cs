@@ -21,7 +21,7 @@ public sealed class MigrationTests
         Assert.Equal("Lovelace, Ada 0 0", await Member(tester, 0).Describe());
         Assert.Equal("Turing, Alan 0 0", await Member(tester, 0).Ask("1"));
         await Member(tester, 2).Join("Grace", 0);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("Lovelace, Ada 0 0", await Member(tester, 0).Describe());
         Assert.Equal("Turing, Alan 0 0", await Member(tester, 1).Describe());
@@ -38,7 +38,7 @@ public sealed class MigrationTests
         var begun = await StatusAsync(tester);
 
         tester = Upgrade<Split>(tester);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal((1, true, 100), (begun.Version, begun.IsScanning, begun.Scanned));
         Assert.True(await StatusAsync(tester) is { IsScanning: false, Scanned: 130, Failed: 0 });
@@ -60,7 +60,7 @@ public sealed class MigrationTests
             ],
             read => Assert.Throws<PbftMigrationPendingException>(() => tester.Run(read, isReadOnly: true))
         );
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal(["0"], (await FindAsync(tester, "Lovelace")).Keys);
         tester.Run(scan, isReadOnly: true);
@@ -73,7 +73,7 @@ public sealed class MigrationTests
         await Member(old, 1).Remind();
         var tester = Upgrade<Split>(old);
 
-        var (failure, cause) = (Assert.Throws<PbftOperationException>(tester.RunReminders), tester.LastFailure);
+        var (failure, cause) = (Assert.Throws<PbftOperationException>(tester.RunScheduledWork), tester.LastFailure);
         var refusal = Assert.Throws<PbftMigrationPendingException>(() =>
             tester.Run(GrainCall.GetState("ClubMember", "1"), isReadOnly: true)
         );
@@ -85,7 +85,7 @@ public sealed class MigrationTests
         Assert.Equal("Turing, Alan 0 0", await Member(tester, 2).Describe());
         tester = Upgrade<Corrected>(tester);
         tester.Time += TimeSpan.FromSeconds(2);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal(
             new("1", 1, "ClubMember.SplitName failed with IndexOutOfRangeException."),
@@ -111,11 +111,11 @@ public sealed class MigrationTests
         var old = await StoreAsync("large");
         await Member(old, 0).Join("large", 320);
         var tester = Upgrade<Paged>(old);
-        var member = tester.EnrollUser("ada@club").GetGrain<IClubMember>("0");
+        var member = tester.EnrollSigningUser("ada@club").GetGrain<IClubMember>("0");
 
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => member.WithCallId("a").Join("", 0));
         await Assert.ThrowsAsync<PbftMigrationPendingException>(member.Describe);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.IsType<PbftMigrationPendingException>(unknown.InnerException);
         await member.WithCallId("a").Join("", 0);
@@ -152,7 +152,7 @@ public sealed class MigrationTests
 
         Assert.Equal("small 3 3 True", await Member(tester, 0).Describe());
         await Assert.ThrowsAsync<PbftMigrationPendingException>(Member(tester, 1).Describe);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("large 320 320 True", await Member(tester, 1).Describe());
         Assert.Equal("323", await tester.GetGrain<IClubTill>("till").Describe());
@@ -166,10 +166,10 @@ public sealed class MigrationTests
         await Member(old, 0).Join("fails", 200);
         var tester = Upgrade<Paged>(old);
 
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         tester = Upgrade<Paged>(tester);
         tester.Time += TimeSpan.FromHours(1);
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Equal(new("0", 2, "No."), Assert.Single((await StatusAsync(tester)).Failures));
         Assert.Equal("100", await tester.GetGrain<IClubTill>("till").Describe());
@@ -184,7 +184,7 @@ public sealed class MigrationTests
         await Member(old, 0).Join("Ada Lovelace", 250);
         var tester = Upgrade<Purged>(old);
 
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.DoesNotMatch("a-secret-note|Ada Lovelace", tester.Export());
         Assert.Equal($"{249 * 250 / 2} 250", await Member(tester, 0).Describe());
@@ -200,7 +200,7 @@ public sealed class MigrationTests
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
             Member(tester, 1).WithCallId("a").Join("", 0)
         );
-        Assert.Throws<PbftOperationException>(tester.RunReminders);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         var status = await StatusAsync(tester);
         Assert.Contains("first try again", unknown.Message, StringComparison.Ordinal);
@@ -218,7 +218,7 @@ public sealed class MigrationTests
         var tester = Upgrade<Corrected>(await StoreAsync("Ada Lovelace"));
 
         var early = Assert.Throws<InvalidDataException>(() => Upgrade<Tidied>(tester));
-        tester.RunReminders();
+        tester.RunScheduledWork();
         var tidied = Upgrade<Tidied>(tester);
         var reused = Assert.Throws<InvalidDataException>(() => Upgrade<Corrected>(tidied));
 
@@ -234,7 +234,7 @@ public sealed class MigrationTests
 
         var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<Reused>(mistaken));
         var tester = Upgrade<Returned>(mistaken);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Contains("would get the discarded values", refusal.Message, StringComparison.Ordinal);
         Assert.Equal("Ada Lovelace", await Member(tester, 0).Describe());
@@ -244,7 +244,7 @@ public sealed class MigrationTests
     public async Task A_migration_cannot_read_what_an_earlier_upgrade_has_retired()
     {
         var tester = Upgrade<Costly>(await StoreAsync("small"));
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         var refusal = Assert.Throws<InvalidDataException>(() => Upgrade<ReadsPurged>(tester));
 
@@ -264,7 +264,7 @@ public sealed class MigrationTests
     )
     {
         var purged = Upgrade<Purged>(await StoreAsync("ada"));
-        purged.RunReminders();
+        purged.RunScheduledWork();
 
         var refusal = Assert.Throws<InvalidDataException>(() =>
             new ReplicatedGrainTester(version, typeof(Till)).Import(purged.Export(), "*")
@@ -293,7 +293,7 @@ public sealed class MigrationTests
     {
         var tester = Upgrade<CountsItself>(await StoreAsync("Ada", "Alan"));
 
-        var failure = Assert.Throws<PbftOperationException>(tester.RunReminders);
+        var failure = Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Contains("A migration cannot query", failure.Message, StringComparison.Ordinal);
         Assert.Equal(2, (await StatusAsync(tester)).Failed);
@@ -314,7 +314,7 @@ public sealed class MigrationTests
         Assert.True(new MigrationStore(tester.Values, new(typeof(Paged))).IsMigrating); // so indexes still wait
         var other = await Member(tester, 1).Describe();
         await Assert.ThrowsAsync<PbftMigrationPendingException>(Member(tester, 0).Describe);
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("large 120 120 True", other);
         Assert.Equal("6120", await tester.GetGrain<IClubTill>("till").Describe());
@@ -330,7 +330,7 @@ public sealed class MigrationTests
             await Member(old, 0).Join("", payments: 400_000);
         var tester = Upgrade<Weighed>(old);
 
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("8000000", await Member(tester, 0).Describe());
     }
@@ -338,7 +338,7 @@ public sealed class MigrationTests
     [Theory]
     [InlineData(typeof(ReadsLiveField), "does not retire")]
     [InlineData(typeof(ReadsNothing), "needs [FromField] or [FromState]")]
-    [InlineData(typeof(HasOneNumberTwice), "needs a number of its own")]
+    [InlineData(typeof(HasOneNumberTwice), "needs a unique number")]
     public void A_malformed_migration_is_refused_with_a_remedy(Type grain, string remedy) =>
         Assert.Contains(
             remedy,

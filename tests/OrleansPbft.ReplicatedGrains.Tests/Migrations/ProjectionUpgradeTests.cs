@@ -136,7 +136,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         await PurseOf("called").Weigh(1);
         await WaitForFailureAsync(projection, nameof(PbftMigrationPendingException));
         Assert.Equal(["called 100", "called card 25", "quiet 200", "quiet card 25"], Rows);
-        _cluster.Tester.RunReminders();
+        _cluster.Tester.RunScheduledWork();
 
         Assert.Equal(0, await WaitAsync(projection));
         Assert.Equal(["called 125", "called refund -25", "quiet 225", "quiet refund -25"], Rows);
@@ -151,7 +151,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         var projection = await StartAsync(provider, MapCents);
 
         _cluster.Upgrade<InEuros.Purse>();
-        _cluster.Tester.RunReminders();
+        _cluster.Tester.RunScheduledWork();
 
         Assert.Equal(1, await WaitAsync(projection));
         Assert.Contains("has no member 'cents'", Assert.Single(Refused).Reason);
@@ -169,7 +169,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         var projection = await StartAsync("SQLite", MapCents);
 
         _cluster.Upgrade<Moved.Purse>();
-        _cluster.Tester.RunReminders();
+        _cluster.Tester.RunScheduledWork();
 
         await WaitForFailureAsync(projection, "has no collection 'fees'");
         await Assert.ThrowsAnyAsync<PbftException>(() => WaitAsync(projection));
@@ -185,7 +185,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         await PurseOf("b").Pay(-1);
         await PurseOf("c").Pay(-2);
         _cluster.Upgrade<Moved.Purse>();
-        Assert.Throws<PbftOperationException>(_cluster.Tester.RunReminders);
+        Assert.Throws<PbftOperationException>(_cluster.Tester.RunScheduledWork);
         await _rig.UseAsync(provider);
 
         var projection = await _rig.StartAsync(map: static builder => MapMoved(builder.From<IProjectedPurse>()));
@@ -196,12 +196,12 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         Assert.Equal(["a card 25", "a moved"], Rows);
 
         _cluster.Tester.Time = _cluster.Tester.Time.AddYears(1);
-        Assert.Throws<PbftOperationException>(_cluster.Tester.RunReminders);
+        Assert.Throws<PbftOperationException>(_cluster.Tester.RunScheduledWork);
         Assert.Equal(2, await WaitAsync(projection));
         Assert.Equal(["ItemRow ProjectedPurse/c", "StateRow ProjectedPurse/c"], RefusedGrains);
 
         _cluster.Tester.Time = _cluster.Tester.Time.AddYears(1);
-        _cluster.Tester.RunReminders();
+        _cluster.Tester.RunScheduledWork();
         Assert.Equal(0, await WaitAsync(projection));
         Assert.Equal(["a card 25", "a moved", "b card 25", "b moved", "c card 25", "c moved"], Rows);
     }
@@ -294,7 +294,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
     }
 
     /// <summary>A client whose cluster changes its classes while the client is in use.</summary>
-    private sealed class UpgradedCluster : IPbftClient
+    private sealed class UpgradedCluster : IFakeClient
     {
         private volatile ReplicatedGrainTester _tester = new(typeof(First.Purse));
         private volatile TaskCompletionSource _upgraded = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -314,12 +314,12 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => Current.SubmitAsync(operations, cancellationToken);
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => Current.QueryAsync(operations, cancellationToken);

@@ -28,7 +28,7 @@ internal static class Purses
 
     public static class First
     {
-        public sealed class Purse([FromKeyedServices("fees")] IDurableDictionary<string, long> fees) : PurseBase
+        public sealed class Purse([FromKeyedServices("fees")] IReplicatedDictionary<string, long> fees) : PurseBase
         {
             [Id(0)]
             private long _cents;
@@ -44,7 +44,7 @@ internal static class Purses
 
     public static class Widened
     {
-        public sealed class Purse([FromKeyedServices("fees")] IDurableDictionary<string, long> fees) : PurseBase
+        public sealed class Purse([FromKeyedServices("fees")] IReplicatedDictionary<string, long> fees) : PurseBase
         {
             [Id(0)]
             private long _cents;
@@ -60,7 +60,7 @@ internal static class Purses
 
     public static class Renamed
     {
-        public sealed class Purse([FromKeyedServices("fees")] IDurableDictionary<string, long> fees) : PurseBase
+        public sealed class Purse([FromKeyedServices("fees")] IReplicatedDictionary<string, long> fees) : PurseBase
         {
             [Id(0)]
             private long _balance;
@@ -77,7 +77,7 @@ internal static class Purses
     /// <summary>Changes values, and not the schema, so that no fill hides a change that the feed lacks.</summary>
     public static class Refunded
     {
-        public sealed class Purse([FromKeyedServices("fees")] IDurableDictionary<string, long> fees) : PurseBase
+        public sealed class Purse([FromKeyedServices("fees")] IReplicatedDictionary<string, long> fees) : PurseBase
         {
             [Id(0)]
             private long _cents;
@@ -100,7 +100,7 @@ internal static class Purses
     public static class InEuros
     {
         [Retired(0)]
-        public sealed class Purse([FromKeyedServices("fees")] IDurableDictionary<string, long> fees) : PurseBase
+        public sealed class Purse([FromKeyedServices("fees")] IReplicatedDictionary<string, long> fees) : PurseBase
         {
             [Id(1)]
             private float _grams;
@@ -120,7 +120,7 @@ internal static class Purses
     {
         [RetiredState("fees")]
         public sealed class Purse(
-            [FromKeyedServices("charges")] IDurableDictionary<string, long> charges,
+            [FromKeyedServices("charges")] IReplicatedDictionary<string, long> charges,
             [PersistentState("statement")] IPersistentState<Statement> statement
         ) : PurseBase
         {

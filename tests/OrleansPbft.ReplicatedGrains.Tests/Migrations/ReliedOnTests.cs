@@ -50,7 +50,7 @@ public sealed class ReliedOnTests
         await old.GetGrain<ICustomer>("a").Set(7);
         var tester = Upgrade<SecondState>(old);
 
-        tester.RunReminders();
+        tester.RunScheduledWork();
 
         Assert.Equal("0", await DescribeAsync(tester, "a"));
         Assert.Equal("1", await DescribeAsync(tester, "new"));

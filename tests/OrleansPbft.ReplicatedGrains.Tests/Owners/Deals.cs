@@ -25,7 +25,7 @@ public interface IDeal : IReplicatedGrain, IGrainWithStringKey
 public sealed record Shared(int Parties);
 
 /// <summary>Each derived class is a version of the same grain type.</summary>
-public abstract class DealBase(IDurableList<string> notes) : ReplicatedGrain, IDeal
+public abstract class DealBase(IReplicatedList<string> notes) : ReplicatedGrain, IDeal
 {
     public const GrainData Everything =
         GrainData.Keys | GrainData.State | GrainData.Events | GrainData.History | GrainData.Changes;
@@ -78,24 +78,24 @@ public abstract class DealBase(IDurableList<string> notes) : ReplicatedGrain, ID
 }
 
 [KeepHistory, AllowRead(Everything, OwnerOnly = true), AllowRead(GrainData.History, Roles = "auditor")]
-public sealed class OwnedDeal([FromKeyedServices("notes")] IDurableList<string> notes) : DealBase(notes)
+public sealed class OwnedDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)
 {
     protected override IEnumerable<string> Owners => Parties;
 }
 
 [KeepHistory, AllowRead(Everything, OwnerOnly = true)]
-public sealed class KeyedDeal([FromKeyedServices("notes")] IDurableList<string> notes) : DealBase(notes);
+public sealed class KeyedDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes);
 
 /// <summary>Leaves nothing for its owners when it is deleted. Its override has a narrower type.</summary>
 [AllowRead(GrainData.State, OwnerOnly = true)]
-public sealed class BriefDeal([FromKeyedServices("notes")] IDurableList<string> notes) : DealBase(notes)
+public sealed class BriefDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)
 {
     protected override string[] Owners => Parties;
 }
 
 /// <summary>Its first party says what the getter does wrong. The getter is lazy, so that happens in the enumeration.</summary>
 [AllowRead(GrainData.State, OwnerOnly = true)]
-public sealed class FaultyDeal([FromKeyedServices("notes")] IDurableList<string> notes) : DealBase(notes)
+public sealed class FaultyDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)
 {
     protected override IEnumerable<string> Owners => Parties is ["endless"] ? Endless() : Parties.Select(Resolve);
 
@@ -118,7 +118,7 @@ public sealed class FaultyDeal([FromKeyedServices("notes")] IDurableList<string>
         };
 }
 
-public sealed class CachingDeal([FromKeyedServices("notes")] IDurableList<string> notes) : DealBase(notes)
+public sealed class CachingDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)
 {
     [NonSerialized]
     private string? _cached;

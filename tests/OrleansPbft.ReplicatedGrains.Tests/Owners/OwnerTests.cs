@@ -48,7 +48,7 @@ public sealed class OwnerTests
     [Fact]
     public async Task A_user_reads_as_the_user_and_not_as_its_server_or_relay()
     {
-        var (signer, stranger) = (_tester.EnrollUser(Ada), _tester.EnrollUser("amy@north"));
+        var (signer, stranger) = (_tester.EnrollSigningUser(Ada), _tester.EnrollSigningUser("amy@north"));
         _tester.SignInAs("web@south");
         _tester.AllowUsers(new("south", []));
         var user = _tester.ForUser(UserTests.User("ada@north"), "south");
@@ -74,7 +74,7 @@ public sealed class OwnerTests
     {
         var clients = new ClientDirectory(new(new OrderedStore()), authority: []);
         ClientId client = new(7);
-        _ = clients.Import(new($"{client}", "north", []) { Domain = domain }, defaultDomain: null);
+        _ = clients.Import(new(client, "north", []) { Domain = domain }, defaultDomain: null);
 
         Assert.Equal(isOwner, OwnerStore.Matches("@north", clients.Find(client)));
         Assert.False(OwnerStore.Matches("@", clients.Find(client)));
@@ -123,7 +123,7 @@ public sealed class OwnerTests
         await Deal.Announce("@north");
         var items = GrainCall.ReadEvents(new StreamPath("news", "@north").Log, "@north", after: null);
 
-        Assert.Throws<PbftOperationException>(_tester.RunReminders);
+        Assert.Throws<PbftOperationException>(_tester.RunScheduledWork);
         Assert.Equal(0, await _tester.GetGrain<IDeal>("of-eve").CountItems());
         Assert.False(await IsAllowedAsync(_tester, items));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => FindAsync(ValueRange.Of("@north")));
@@ -312,7 +312,7 @@ public sealed class OwnerTests
         Assert.Equal("", await ReadableByAsync(Ada));
         Assert.Equal(All, await ReadableByAsync("d"));
         await Deal.Share(Bob);
-        _tester.RunReminders();
+        _tester.RunScheduledWork();
         Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
 
         UpgradeTo<OwnedDeal>();

@@ -53,7 +53,7 @@ public interface IImporter : IReplicatedGrain, IGrainWithStringKey
 }
 
 public sealed partial class Importer(
-    [FromKeyedServices("duties")] IDurableDictionary<(decimal Duty, Transport Transport), string> byDuty
+    [FromKeyedServices("duties")] IReplicatedDictionary<(decimal Duty, Transport Transport), string> byDuty
 ) : ReplicatedGrain, IImporter
 {
     private static readonly FrozenSet<string> Embargoed = new[] { "XA", "XB" }.ToFrozenSet(

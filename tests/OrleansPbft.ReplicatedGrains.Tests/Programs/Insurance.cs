@@ -80,7 +80,7 @@ public sealed partial class ReportValidator : AbstractValidator<Report>
     }
 }
 
-public sealed class Policy([FromKeyedServices("claims")] IDurableDictionary<ClaimId, Claim> claims)
+public sealed class Policy([FromKeyedServices("claims")] IReplicatedDictionary<ClaimId, Claim> claims)
     : ReplicatedGrain,
         IPolicy
 {

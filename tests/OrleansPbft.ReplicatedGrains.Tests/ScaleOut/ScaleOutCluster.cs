@@ -58,7 +58,7 @@ internal sealed record ScaleOutSilo(int RedisPort, int Port, string Client, stri
             .ConfigureEndpoints(IPAddress.Loopback, Port, gatewayPort: 0);
         if (Member is not null)
         {
-            silo.AddPbftReplica(Member, ConfigureReplica);
+            silo.AddPbftOrleansClusterMember(Member, ConfigureReplica);
             silo.Services.AddSingleton<TicketRoll>();
         }
 
@@ -219,7 +219,7 @@ internal sealed class ScaleOutCluster : IAsyncDisposable
         StartAsync(host =>
             host.UseOrleans(silo =>
             {
-                silo.UseOneProcess().AddPbftFederationMember(member, ScaleOutSilo.ConfigureReplica);
+                silo.UseSingleSiloClustering().AddPbftFederationMember(member, ScaleOutSilo.ConfigureReplica);
                 silo.AddPbftEndpoints($"http://127.0.0.1:{TestPorts.Reserve()}").Services.AddSingleton<TicketRoll>();
                 HostTests.AddGrain(silo, typeof(BoxOffice));
             })

@@ -109,7 +109,7 @@ public sealed class ScaleOutTests : IDisposable
             local.AddPbftEndpoints(address)
         );
         var builder = Host.CreateEmptyApplicationBuilder(new());
-        builder.Configuration["Pbft:Client:Endpoint"] = address;
+        builder.Configuration["Pbft:Client:Endpoints:0"] = address;
         builder.Services.AddPbftClient(client => client.KeyFile = Path.Combine(_folders.FullName, "web.pem"));
         builder.Services.Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));
         using var web = builder.Build();
@@ -133,7 +133,7 @@ public sealed class ScaleOutTests : IDisposable
         using var host = await TestHost.StartSiloAsync(silo =>
         {
             HostTests.AddGrain(
-                silo.UseMembershipFile(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
+                silo.UseFileClustering(Path.Combine(folder, "silos.json"), "alone", TestPorts.Reserve(), gatewayPort: 0)
                     .AddPbftClient(ScaleOutSilo.ClientOf(folder, usesOrleans: true))
                     .Configure<PbftClientOptions>(static client =>
                         client.RequestTimeout = TimeSpan.FromMilliseconds(200)
@@ -145,7 +145,7 @@ public sealed class ScaleOutTests : IDisposable
 
         await HostTests.EventuallyAsync(async () =>
             await HealthOfAsync(host) is { Status: HealthStatus.Unhealthy, Description: { } problem }
-            && problem.Contains("Start the silos that call AddPbftReplica", StringComparison.Ordinal)
+            && problem.Contains("Start the silos that call AddPbftOrleansClusterMember", StringComparison.Ordinal)
         );
         await host.StopAsync(Cancelled);
     }
@@ -165,16 +165,22 @@ public sealed class ScaleOutTests : IDisposable
 
         Refuses("has no cluster.json", silo => silo.AddPbftClient(Inside(_folders.FullName)));
         Refuses("leave UseOrleans out", silo => silo.AddPbftClient(Inside(listed)));
-        Refuses("belongs to the cluster", silo => silo.AddPbftReplica(member).AddPbftClient(Inside(foreign)));
-        Refuses("call UseOrleans()", silo => silo.AddPbftReplica(member).AddPbftClient(ScaleOutSilo.ClientOf(client)));
+        Refuses("belongs to the cluster", silo =>
+            silo.AddPbftOrleansClusterMember(member).AddPbftClient(Inside(foreign))
+        );
+        Refuses("call UseOrleans()", silo =>
+            silo.AddPbftOrleansClusterMember(member).AddPbftClient(ScaleOutSilo.ClientOf(client))
+        );
         Refuses("must set PbftClientOptions.Folder", static silo =>
             silo.AddPbftClient(static options => options.UseOrleans().Key = ScaleOutCluster.Key)
         );
-        Refuses("Call AddPbftReplica first", silo => silo.AddPbftClient().AddPbftReplica(member));
+        Refuses("Call AddPbftOrleansClusterMember first", silo =>
+            silo.AddPbftClient().AddPbftOrleansClusterMember(member)
+        );
         Refuses("without that line", static silo => silo.AddPbftLocalCluster().AddPbftClient());
         Refuses("has a PBFT client already", static silo => silo.AddPbftClient().Services.AddPbftClient());
         Refuses("or else KeyFile", static silo =>
-            silo.AddPbftClient(static options => options.Endpoint = "http://127.0.0.1:5080")
+            silo.AddPbftClient(static options => options.Endpoints = [new("http://127.0.0.1:5080")])
         );
 
         static Action<PbftClientOptions> Inside(string folder) => ScaleOutSilo.ClientOf(folder, usesOrleans: true);
@@ -204,7 +210,7 @@ public sealed class ScaleOutTests : IDisposable
     {
         await liar.Get<IGrainFactory>().GetGrain<IReplicaGrain>(3).SetFault("lie");
         var client = silos[0].Get<PbftClient>();
-        await client.EnrollAsync(
+        await client.EnrollClientAsync(
             KeyConsent.Create(ScaleOutCluster.Key, "office@theatre"),
             "office@theatre",
             [],

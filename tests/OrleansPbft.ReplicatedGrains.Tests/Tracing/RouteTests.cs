@@ -56,7 +56,7 @@ public sealed class RouteTests : IAsyncLifetime
                 pbft.RoleAuthority = $"{Authority.ClientId}";
             }));
         var silo = cluster.Silos[0].ServiceProvider;
-        var routes = await RoutesOfAsync(silo, await ConnectAsync(new() { Endpoint = $"{AddressOf(silo)}" }));
+        var routes = await RoutesOfAsync(silo, await ConnectAsync(new() { Endpoints = [new($"{AddressOf(silo)}")] }));
 
         await CheckAsync([.. routes, .. await RoutesOfAsync(cluster.Client)], hasLeaderGrain: true);
 
@@ -84,14 +84,14 @@ public sealed class RouteTests : IAsyncLifetime
     {
         var (file, started) = (Found(), 0);
         var cluster = await DeployAsync(Replicas, silo =>
-            silo.AddPbftReplica(
+            silo.AddPbftOrleansClusterMember(
                 MemberFolder.Make(_folders, file, TestMembers.Founders[Interlocked.Increment(ref started) - 1]),
                 static pbft => pbft.Protocol = Patient(pbft.Protocol)
             )
         );
         await WaitForProgramAsync([.. cluster.Silos.Select(static silo => silo.ServiceProvider)]);
         var silo = cluster.Silos[1].ServiceProvider;
-        var routes = await RoutesOfAsync(silo, await ConnectAsync(new() { Endpoint = $"{AddressOf(silo)}" }));
+        var routes = await RoutesOfAsync(silo, await ConnectAsync(new() { Endpoints = [new($"{AddressOf(silo)}")] }));
 
         await CheckAsync([.. routes, .. await RoutesOfAsync(cluster.Client)], hasLeaderGrain: true);
     }
@@ -304,8 +304,8 @@ public sealed class RouteTests : IAsyncLifetime
         var relay = new HttpCallRelay(_http, new(address, "/v1/relay"));
         var user = new SigningClient(_userKey, authority.Cluster, relay) { Lifetime = TimeSpan.FromMinutes(4) };
         var server = silo.GetRequiredService<SiloClients>().ApplicationKey;
-        await authority.EnrollAsync(KeyConsent.Create(server, "server@bank"), "server@bank", [], Cancelled);
-        await authority.EnrollUserAsync(user.CreateConsent("ada@bank"), "ada@bank", [], Cancelled);
+        await authority.EnrollClientAsync(KeyConsent.Create(server, "server@bank"), "server@bank", [], Cancelled);
+        await authority.EnrollSigningUserAsync(user.CreateConsent("ada@bank"), "ada@bank", [], Cancelled);
         return
         [
             Route.Of("the injected client", silo.GetRequiredService<IPbftClient>().GetGrain<IOdometer>("a")),
@@ -362,7 +362,7 @@ public sealed class RouteTests : IAsyncLifetime
     {
         var host = await TestHost.StartSiloAsync(silo =>
             AddGrainAndEndpoints(
-                silo.UseOneProcess()
+                silo.UseSingleSiloClustering()
                     .AddPbftFederationMember(MemberFolder.Make(_folders, file, name), static pbft =>
                         pbft.Protocol = Patient(pbft.Protocol)
                     )

@@ -4,13 +4,13 @@ namespace OrleansPbft.Simulator.Checkers;
 
 /// <summary>The expected result of one operation.</summary>
 /// <param name="Outcome">
-/// The service's outcome, or <see cref="KeyValueOutcome.None"/> if it must refuse the operation.
+/// The service's outcome, or <see cref="KeyValueStatus.None"/> if it must refuse the operation.
 /// </param>
 /// <param name="Version">The version in the result.</param>
 /// <param name="Value">The value in the result.</param>
-internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, string Value = "")
+internal sealed record ModelResult(KeyValueStatus Outcome, long Version = 0, string Value = "")
 {
-    public static ModelResult Rejected { get; } = new(KeyValueOutcome.None);
+    public static ModelResult Rejected { get; } = new(KeyValueStatus.None);
 
     /// <summary>Decodes an actual result. Null if it is not valid.</summary>
     public static ModelResult? Of(in OperationResult actual)
@@ -18,14 +18,14 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
         if (actual.Status != ExecutionStatus.Done)
             return Rejected;
         return KeyValueResult.TryRead(actual.Data, out var result)
-            ? new(result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
+            ? new(result.Status, result.Version, Encoding.UTF8.GetString(result.Value.Span))
             : null;
     }
 
     /// <summary>Says how <paramref name="actual"/> differs from this. Null if it does not.</summary>
     public string? Differs(in OperationResult actual)
     {
-        var isRejected = Outcome == KeyValueOutcome.None;
+        var isRejected = Outcome == KeyValueStatus.None;
         if (isRejected || actual.Status != ExecutionStatus.Done)
         {
             return isRejected && actual.Status == ExecutionStatus.Rejected ? null : $"{actual.Status}, expected {this}";
@@ -34,13 +34,13 @@ internal sealed record ModelResult(KeyValueOutcome Outcome, long Version = 0, st
         if (!KeyValueResult.TryRead(actual.Data, out var result))
             return "a result that makes no sense";
         var value = Encoding.UTF8.GetString(result.Value.Span);
-        return result.Outcome == Outcome && result.Version == Version && value == Value
+        return result.Status == Outcome && result.Version == Version && value == Value
             ? null
-            : $"{new ModelResult(result.Outcome, result.Version, value)}, expected {this}";
+            : $"{new ModelResult(result.Status, result.Version, value)}, expected {this}";
     }
 
     public override string ToString() =>
-        Outcome == KeyValueOutcome.None
+        Outcome == KeyValueStatus.None
             ? "a refusal"
             : $"{Outcome} version {Version} '{WorkloadOperation.Shorten(Value)}'";
 }

@@ -16,17 +16,17 @@ internal sealed class ModelStore
         switch (operation.Kind)
         {
             case WorkloadOperationKind.Get:
-                return exists ? new(KeyValueOutcome.Found, entry.Version, entry.Value) : new(KeyValueOutcome.NotFound);
+                return exists ? new(KeyValueStatus.Found, entry.Version, entry.Value) : new(KeyValueStatus.NotFound);
             case WorkloadOperationKind.Put:
                 if (operation.IfVersion is { } expected && expected != entry.Version)
-                    return new(KeyValueOutcome.VersionMismatch, entry.Version);
-                return new(KeyValueOutcome.Written, Write(operation.Key, operation.Value));
+                    return new(KeyValueStatus.VersionMismatch, entry.Version);
+                return new(KeyValueStatus.Written, Write(operation.Key, operation.Value));
             case WorkloadOperationKind.Delete:
                 if (!exists)
-                    return new(KeyValueOutcome.NotFound);
+                    return new(KeyValueStatus.NotFound);
                 _entries.Remove(operation.Key);
                 _revision++;
-                return new(KeyValueOutcome.Deleted, entry.Version);
+                return new(KeyValueStatus.Deleted, entry.Version);
             case WorkloadOperationKind.Increment:
                 var number = 0L;
                 if (
@@ -39,11 +39,11 @@ internal sealed class ModelStore
                     )
                 )
                 {
-                    return new(KeyValueOutcome.NotANumber, entry.Version);
+                    return new(KeyValueStatus.NotANumber, entry.Version);
                 }
 
                 var sum = (number + operation.By).ToString(CultureInfo.InvariantCulture);
-                return new(KeyValueOutcome.Written, Write(operation.Key, sum), sum);
+                return new(KeyValueStatus.Written, Write(operation.Key, sum), sum);
             default:
                 return ModelResult.Rejected;
         }

@@ -140,7 +140,7 @@ internal sealed class EpochClient : IEnvelopeSink
     public void AskForReceipt(long index)
     {
         _poll = new(_run, _route.Cluster, _signer, ++_reads, index);
-        _route.Transport.Send(_route.Cluster.Cluster.All, _poll.Message.Envelope, trace: default);
+        _route.Transport.Send(_route.Cluster.Size.All, _poll.Message.Envelope, trace: default);
         _run.Thief?.ForgeEntry(Configuration, _poll.Message, index);
     }
 
@@ -154,7 +154,7 @@ internal sealed class EpochClient : IEnvelopeSink
     public void Read(string service, byte[] operation, Action<OperationResult> done)
     {
         var message = _signer.SignRead(++_reads, [Address(service, operation)]);
-        _read = (message, new(_route.Cluster.Cluster, _key.ClientId, _reads, Now, Timeout), done);
+        _read = (message, new(_route.Cluster.Size, _key.ClientId, _reads, Now, Timeout), done);
         if (_run.Checker.History.Current.Epoch >= Configuration.Epoch + 2)
             _run.Report.Count(EpochWitness.ReadsTwoEpochsBehind);
         Advance(ReadAction.Resend);
@@ -187,7 +187,7 @@ internal sealed class EpochClient : IEnvelopeSink
         _route = route;
         _sessions?.Dispose();
         _sessions = UsesMacs
-            ? SessionKeys.OfClient(cluster.Membership.Id, cluster.Cluster.Replicas, _key, time: _run.Clock)
+            ? SessionKeys.OfClient(cluster.Membership.Id, cluster.Size.Replicas, _key, time: _run.Clock)
             : null;
         _sessions?.Attach(this);
         _verifier = new(cluster.Membership, cluster.Options, _run.Signatures, sessions: _sessions);
@@ -196,7 +196,7 @@ internal sealed class EpochClient : IEnvelopeSink
             return;
         if (cluster.Epoch >= before.Cluster.Epoch + 2)
             _run.Report.Count(EpochWitness.ClientsTwoEpochsBehind);
-        _session.OnEpoch(Now, cluster.Cluster, _effects);
+        _session.OnEpoch(Now, cluster.Size, _effects);
         Perform();
         if (_read is not null)
             Advance(ReadAction.Order);
@@ -296,7 +296,7 @@ internal sealed class EpochClient : IEnvelopeSink
 
         if (step == ReadAction.Resend)
         {
-            _route.Transport.Send(_route.Cluster.Cluster.All, message.Envelope, trace: default);
+            _route.Transport.Send(_route.Cluster.Size.All, message.Envelope, trace: default);
             _run.Thief?.Answer(Configuration, message);
         }
 

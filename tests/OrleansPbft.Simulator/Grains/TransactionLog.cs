@@ -11,7 +11,7 @@ internal sealed record CommittedTransaction(
     TransactionRecord Record
 )
 {
-    public SequenceNumber Sequence => new(Position.Sequence);
+    public SequenceNumber Sequence => Position.Sequence;
 
     public DateTimeOffset Time => Record.Attempt.Time;
 }
@@ -26,7 +26,7 @@ internal sealed class TransactionLog(EpochChecker checker, Action<CommittedTrans
     /// <summary>A hash of all transactions, with their positions, times and random ids.</summary>
     public long Hash { get; private set; }
 
-    public SequenceNumber LastChanged => new(_events.LastOrDefault()?.Position.Sequence ?? 0);
+    public SequenceNumber LastChanged => _events.LastOrDefault()?.Position.Sequence ?? default;
 
     /// <summary>Compares a replica's newest events with the history, and adds those that no replica had before.</summary>
     /// <param name="compared">Up to where this replica was compared before.</param>
@@ -44,7 +44,7 @@ internal sealed class TransactionLog(EpochChecker checker, Action<CommittedTrans
         var found = readAfter(first == 0 ? null : _events[first - 1].Position);
         checker.Require(
             found
-                .TakeWhile(own => own.Position.Sequence <= _lastExecuted.Value)
+                .TakeWhile(own => own.Position.Sequence <= _lastExecuted)
                 .Select(TextOf)
                 .SequenceEqual(known.Select(TextOf)),
             $"One state: {member} has other transactions than its peers between {compared} and {executed}."
@@ -63,5 +63,5 @@ internal sealed class TransactionLog(EpochChecker checker, Action<CommittedTrans
     private static string TextOf(GrainEventDocument published) => $"{published.Position} {published.Data}";
 
     private int CountUpTo(SequenceNumber sequence) =>
-        _events.FindLastIndex(published => published.Position.Sequence <= sequence.Value) + 1;
+        _events.FindLastIndex(published => published.Position.Sequence <= sequence) + 1;
 }

@@ -120,7 +120,7 @@ internal sealed class RetryingUser(RetryRun run, UserKind kind)
         {
             var count = token is null
                 ? await client.GetGrain<IPurse>(_name).WithCallId(payment.Id).Pay(payment.Id, cancellation.Token)
-                : (await ((SigningClient)client).ResendAsync(token, cancellation.Token)).GetInt32();
+                : await ((SigningClient)client).ResendAsync<IPurse, int>(token, cancellation.Token);
             Settle(payment, $"{count}", number);
             await MisuseIdAsync(client, payment);
         }

@@ -27,16 +27,23 @@ internal sealed class UserProcess(RetryRun run, ClientId key, TimeSpan clockOffs
 
     private Instant WallTime => run.Time.Now.Plus(clockOffset);
 
+    public ClientId Id => key;
+
+    public IPbftClient Signer => this;
+
     public IPbftClient For(string service) => this;
+
+    public Task<Receipt> GetReceiptAsync(long ledgerIndex, CancellationToken cancellationToken) =>
+        throw new NotSupportedException("The simulated cluster keeps no ledger.");
 
     public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(key);
 
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => SubmitAsync(operations, cancellationToken);
 
-    public async Task<BundleOutcome> SubmitAsync(
+    public async Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     )

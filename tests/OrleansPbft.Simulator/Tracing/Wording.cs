@@ -129,9 +129,9 @@ internal sealed class Wording
     private static string Result(OperationResult result)
     {
         if (result.Status != ExecutionStatus.Done)
-            return $"{result.Status} {Encoding.UTF8.GetString(result.Data.Span)}".TrimEnd();
+            return $"{result.Status} {BuiltInError.Describe(result.Data.Span)}".TrimEnd();
         return KeyValueResult.TryRead(result.Data, out var value)
-            ? $"{value.Outcome} v{value.Version} {Encoding.UTF8.GetString(value.Value.Span)}".TrimEnd()
+            ? $"{value.Status} v{value.Version} {Encoding.UTF8.GetString(value.Value.Span)}".TrimEnd()
             : Convert.ToHexString(result.Data.Span);
     }
 

@@ -182,7 +182,7 @@ public sealed class ClientTimeoutTests : IAsyncDisposable
         var (_, first) = await _test.SubmitNextAsync();
         _test.Reply(first, ReplyStatus.Executed, replicas: [0, 1]);
         _test.Transport.State = TransportState.Disconnected;
-        Task<OperationOutcome>[] calls = [_test.Submit(), _test.Submit()];
+        Task<OperationAnswer>[] calls = [_test.Submit(), _test.Submit()];
         _test.Time.Advance(TimeSpan.FromSeconds(9));
         List<long> sent = [];
         _test.Transport.Answer = request =>

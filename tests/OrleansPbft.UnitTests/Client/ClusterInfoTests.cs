@@ -40,7 +40,7 @@ public sealed class ClusterInfoTests : IDisposable
     [InlineData("\"clusterId\": \"", "\"clusterId\": \"0", "cluster")]
     [InlineData("\"sessionWindow\": 4", "\"sessionWindow\": 0", "SessionWindow")]
     [InlineData("\"id\": 2", "\"id\": 1", "Replica 2")]
-    [InlineData("\"replicas\": [", "\"replicas\": [null,", "names 5 replicas")]
+    [InlineData("\"replicas\": [", "\"replicas\": [null,", "lists 5 replicas")]
     [InlineData("\"service\": \"KeyValueStore\"", "\"service\": null", "service")]
     [InlineData("{", "[", "JSON")]
     public void A_document_that_contradicts_itself_is_refused(string find, string replace, string complaint)

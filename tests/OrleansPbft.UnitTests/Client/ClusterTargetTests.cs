@@ -9,11 +9,11 @@ public sealed class ClusterTargetTests
     private static readonly Dictionary<string, PbftClientOptions> Mistakes = new()
     {
         ["Say where the cluster is"] = new(),
-        ["either Endpoint or Folder"] = new() { Endpoint = Silo, Folder = "client" },
-        ["set Folder instead"] = new() { Endpoint = "cluster/client" },
+        ["either Endpoints or Folder"] = new() { Endpoints = [new(Silo)], Folder = "client" },
+        ["set Folder instead"] = new() { Endpoints = [new("cluster/client", UriKind.Relative)] },
         ["has no cluster.json"] = new() { Folder = Silo },
         ["leave Cluster out"] = new() { Folder = "client", Cluster = new(TestMembers.Found()) },
-        ["either Key or KeyFile"] = new() { Endpoint = Silo, Key = TestMembers.Key("client") },
+        ["either Key or KeyFile"] = new() { Endpoints = [new(Silo)], Key = TestMembers.Key("client") },
     };
 
     public static TheoryData<string> Advice => [.. Mistakes.Keys];
@@ -38,7 +38,7 @@ public sealed class ClusterTargetTests
         using var key = KeyPair.Create();
         var options = new PbftClientOptions
         {
-            Endpoint = Silo,
+            Endpoints = [new(Silo)],
             Key = key,
             Cluster = new(TestMembers.Found()),
         };
@@ -52,12 +52,12 @@ public sealed class ClusterTargetTests
     [Fact]
     public void Later_changes_of_the_options_do_not_reach_the_client()
     {
-        var options = new PbftClientOptions { Endpoint = Silo };
+        var options = new PbftClientOptions { Endpoints = [new(Silo)] };
         using var target = ClusterTarget.Load(options);
 
         options.MaxWaitingCalls = 0;
         options.Transport.MessageBytes = 0;
 
-        Assert.Equal(new PbftClientOptions { Endpoint = Silo }, target.Options);
+        Assert.True(target.HasSameOptions(new(new() { Endpoints = [new(Silo)] })));
     }
 }

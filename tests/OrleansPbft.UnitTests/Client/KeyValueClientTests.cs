@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Text;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
 
@@ -14,10 +15,10 @@ public sealed class KeyValueClientTests
     {
         var stop = TestContext.Current.CancellationToken;
 
-        Assert.Equal(KeyValueOutcome.NotFound, (await _client.GetAsync("a", cancellationToken: stop)).Result.Outcome);
+        Assert.Equal(KeyValueStatus.NotFound, (await _client.GetAsync("a", cancellationToken: stop)).Result.Status);
         Assert.Equal(
-            KeyValueOutcome.Written,
-            (await _client.PutAsync("a", "x"u8.ToArray(), cancellationToken: stop)).Result.Outcome
+            KeyValueStatus.Written,
+            (await _client.PutAsync("a", "x"u8.ToArray(), cancellationToken: stop)).Result.Status
         );
         Assert.Equal(
             "x",
@@ -35,10 +36,10 @@ public sealed class KeyValueClientTests
             )
         );
         Assert.Equal(
-            KeyValueOutcome.VersionMismatch,
-            (await _client.PutAsync("a", "y"u8.ToArray(), ifVersion: 0, stop)).Result.Outcome
+            KeyValueStatus.VersionMismatch,
+            (await _client.PutAsync("a", "y"u8.ToArray(), ifVersion: 0, stop)).Result.Status
         );
-        Assert.Equal(KeyValueOutcome.Deleted, (await _client.DeleteAsync("a", cancellationToken: stop)).Result.Outcome);
+        Assert.Equal(KeyValueStatus.Deleted, (await _client.DeleteAsync("a", cancellationToken: stop)).Result.Status);
     }
 
     [Fact]
@@ -64,23 +65,23 @@ public sealed class KeyValueClientTests
         Assert.NotEmpty(failure.Message);
     }
 
-    private sealed class StoreWithoutCluster : IPbftClient
+    private sealed class StoreWithoutCluster : IFakeClient
     {
         private readonly KeyValueStore _store = new();
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken = default
-        ) => Task.FromResult(new BundleOutcome([.. operations.Select(Apply)], new(0), new(1), ReplicaSet.FirstN(2)));
+        ) => Task.FromResult(new BundleAnswer([.. operations.Select(Apply)], new(0), new(1), ReplicaSet.FirstN(2)));
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken = default
         ) =>
             Task.FromResult(
-                new BundleOutcome([.. operations.Select(Query)], new(0), new(1), ReplicaSet.FirstN(2))
+                new BundleAnswer([.. operations.Select(Query)], new(0), new(1), ReplicaSet.FirstN(2))
                 {
                     Path = AnswerPath.Quorum,
                 }

@@ -20,7 +20,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
     public async Task Two_calls_are_sent_at_once_and_further_calls_share_the_next_request()
     {
         var first = await TwoUnansweredAsync();
-        Task<OperationOutcome>[] calls = [Submit("a"), Submit("!b"), Submit("c")];
+        Task<OperationAnswer>[] calls = [Submit("a"), Submit("!b"), Submit("c")];
         Assert.False(_test.Transport.TryNext(out _));
 
         Answer(first);
@@ -90,7 +90,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
     public async Task Queries_share_the_next_read_and_only_a_rejected_query_is_ordered()
     {
         var first = await TwoUnansweredReadsAsync();
-        Task<OperationOutcome>[] queries = [Query("get"), Query("!b"), Query("c")];
+        Task<OperationAnswer>[] queries = [Query("get"), Query("!b"), Query("c")];
         Assert.False(_test.Transport.TryNext(out _));
 
         AnswerRead(first);
@@ -112,7 +112,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
     public async Task A_query_that_was_not_executed_is_read_again()
     {
         var (first, bytes) = (await TwoUnansweredReadsAsync(), _test.Replicas.Options.MaxResultBytes * 2 / 3);
-        Task<OperationOutcome>[] queries = [Query($"#{bytes}"), Query($"#{bytes + 1}"), Query("#1")];
+        Task<OperationAnswer>[] queries = [Query($"#{bytes}"), Query($"#{bytes + 1}"), Query("#1")];
 
         AnswerRead(first);
         AnswerRead(await _test.Transport.NextAsync());
@@ -453,7 +453,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
         await call.InTime();
     }
 
-    private Task<OperationOutcome> Submit(string operation) => _test.Submit(operation);
+    private Task<OperationAnswer> Submit(string operation) => _test.Submit(operation);
 
     /// <summary>Sends two requests that stay unanswered, and returns the first.</summary>
     /// <summary>Submits an operation, and returns its request. Skips retransmissions of earlier requests.</summary>
@@ -507,7 +507,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
         return first;
     }
 
-    private Task<OperationOutcome> Query(string operation) =>
+    private Task<OperationAnswer> Query(string operation) =>
         _test.Client.QueryAsync(ClientUnderTest.Bytes(operation), TestContext.Current.CancellationToken);
 
     private void AnswerRead(Sent sent)

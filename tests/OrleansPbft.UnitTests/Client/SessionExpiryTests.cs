@@ -104,7 +104,7 @@ public sealed class SessionExpiryTests : IAsyncDisposable
         await using var test = new ClientUnderTest(window: 1, sharesRequests: true);
         using var cancel = new CancellationTokenSource();
         var (_, first) = await test.SubmitNextAsync();
-        Task<OperationOutcome>[] calls = [test.Submit("a"), test.Submit(cancel.Token, "b"), test.Submit("c")];
+        Task<OperationAnswer>[] calls = [test.Submit("a"), test.Submit(cancel.Token, "b"), test.Submit("c")];
         test.Reply(first, ReplyStatus.Executed, replicas: [0, 1]);
         var shared = await test.Transport.NextAsync();
         Assert.Equal(["a", "b", "c"], shared.Operations);

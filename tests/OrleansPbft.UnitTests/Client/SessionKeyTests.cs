@@ -190,6 +190,6 @@ public sealed class SessionKeyTests : IDisposable
             time
         );
 
-    private static Task<OperationOutcome> SubmitAsync(PbftClient client) =>
+    private static Task<OperationAnswer> SubmitAsync(PbftClient client) =>
         client.SubmitAsync(ClientUnderTest.Bytes("op"), TestContext.Current.CancellationToken).InTime();
 }

@@ -86,7 +86,7 @@ internal sealed class SharedKey(double delay = 1, double stall = 0, double flush
         _events.Enqueue(action, (_now + milliseconds, _planned++));
 
     /// <summary>Runs calls until the real <see cref="Node.JobStopwatch"/> or the trial's slice ends their turn.</summary>
-    private void Run(ModelCall[] calls, bool isRead, Action<BundleOutcome> onAnswered)
+    private void Run(ModelCall[] calls, bool isRead, Action<BundleAnswer> onAnswered)
     {
         var time = new ManualTime();
         var stopwatch = new Node.JobStopwatch(time, isRead);
@@ -110,7 +110,7 @@ internal sealed class SharedKey(double delay = 1, double stall = 0, double flush
         );
     }
 
-    private void Send(ModelCall[] calls, bool isRead, Action<BundleOutcome> onAnswered) =>
+    private void Send(ModelCall[] calls, bool isRead, Action<BundleAnswer> onAnswered) =>
         After(delay, () => Run(calls, isRead, onAnswered));
 
     private sealed class ModelCall(string user, double work, bool fails, Instant now, Action onAnswered)
@@ -126,7 +126,7 @@ internal sealed class SharedKey(double delay = 1, double stall = 0, double flush
 
         public bool Fails => fails;
 
-        public void Accept(BundleOutcome outcome)
+        public void Accept(BundleAnswer outcome)
         {
             SetResult(outcome);
             onAnswered();

@@ -1,11 +1,12 @@
 using OrleansPbft.Services;
 using OrleansPbft.Services.Tests.Configuration;
+using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Client.Tests;
 
 /// <summary>The administrator of member b replaces b's voting key, while member d causes new epochs.</summary>
-public sealed class VotingKeyRenewalTests : IPbftClient
+public sealed class VotingKeyRenewalTests : IFakeClient
 {
     private readonly ConfigurationUnderTest _cluster = new(Found());
     private int _interruptions;
@@ -43,12 +44,12 @@ public sealed class VotingKeyRenewalTests : IPbftClient
 
     IPbftClient IPbftClient.For(string service) => this;
 
-    Task<BundleOutcome> IPbftClient.QueryAsync(
+    Task<BundleAnswer> IPbftClient.QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => throw new InvalidOperationException("Only an ordered command shows a quorum, and the agreed time.");
 
-    Task<BundleOutcome> IPbftClient.SubmitAsync(
+    Task<BundleAnswer> IPbftClient.SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     )
@@ -70,7 +71,7 @@ public sealed class VotingKeyRenewalTests : IPbftClient
             result = new(ExecutionStatus.Rejected, System.Text.Encoding.UTF8.GetBytes(refusal.Message));
         }
 
-        return Task.FromResult(new BundleOutcome([result], default, default, default));
+        return Task.FromResult(new BundleAnswer([result], default, default, default));
     }
 
     private Task RenewAsync(string key) =>

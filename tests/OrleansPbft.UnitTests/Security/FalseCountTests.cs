@@ -31,7 +31,7 @@ public sealed class FalseCountTests : IDisposable
     [Fact]
     public void A_range_with_a_false_count_allocates_nothing_for_the_missing_items()
     {
-        byte[] range = [(byte)KeyValueOutcome.Range, .. BitConverter.GetBytes(KeyValueStore.MaxRangeItems)];
+        byte[] range = [(byte)KeyValueStatus.Range, .. BitConverter.GetBytes(KeyValueStore.MaxRangeItems)];
 
         AssertRefusedCheaply(() => !KeyValueResult.TryRead(range, out _));
     }

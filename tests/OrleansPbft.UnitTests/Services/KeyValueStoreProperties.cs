@@ -38,7 +38,7 @@ public sealed class KeyValueStoreProperties
                     _ => condition,
                 }
             );
-        var seen = new HashSet<KeyValueOutcome>();
+        var seen = new HashSet<KeyValueStatus>();
 
         PropertyCheck.HoldsForSteps(step, steps =>
         {
@@ -47,10 +47,10 @@ public sealed class KeyValueStoreProperties
             foreach (var next in steps)
             {
                 var result = service.KeyValue(next.Encode());
-                seen.Add(result.Outcome);
+                seen.Add(result.Status);
                 Assert.Equal(
                     model.Apply(next),
-                    (result.Outcome, result.Version, Encoding.UTF8.GetString(result.Value.Span))
+                    (result.Status, result.Version, Encoding.UTF8.GetString(result.Value.Span))
                 );
             }
 
@@ -62,7 +62,7 @@ public sealed class KeyValueStoreProperties
         });
 
         Assert.Equal(
-            Enum.GetValues<KeyValueOutcome>().Except([KeyValueOutcome.None, KeyValueOutcome.Range]),
+            Enum.GetValues<KeyValueStatus>().Except([KeyValueStatus.None, KeyValueStatus.Range]),
             seen.Order()
         );
     }
@@ -89,33 +89,33 @@ public sealed class KeyValueStoreProperties
                 .OrderBy(static e => e.Key, StringComparer.Ordinal)
                 .Select(static e => (e.Key, e.Value.Value, e.Value.Version));
 
-        public (KeyValueOutcome Outcome, long Version, string Value) Apply(Step step)
+        public (KeyValueStatus Outcome, long Version, string Value) Apply(Step step)
         {
             var exists = _entries.TryGetValue(step.Key, out var entry);
             switch (step.Verb)
             {
                 case Verb.Get:
                     return exists
-                        ? (KeyValueOutcome.Found, entry.Version, entry.Value)
-                        : (KeyValueOutcome.NotFound, 0, "");
+                        ? (KeyValueStatus.Found, entry.Version, entry.Value)
+                        : (KeyValueStatus.NotFound, 0, "");
                 case Verb.Put or Verb.Delete when step.IfVersion is { } expected && expected != entry.Version:
-                    return (KeyValueOutcome.VersionMismatch, entry.Version, "");
+                    return (KeyValueStatus.VersionMismatch, entry.Version, "");
                 case Verb.Put:
-                    return (KeyValueOutcome.Written, Write(step.Key, step.Value), "");
+                    return (KeyValueStatus.Written, Write(step.Key, step.Value), "");
                 case Verb.Delete when !exists:
-                    return (KeyValueOutcome.NotFound, 0, "");
+                    return (KeyValueStatus.NotFound, 0, "");
                 case Verb.Delete:
                     _revision++;
                     _entries.Remove(step.Key);
-                    return (KeyValueOutcome.Deleted, entry.Version, "");
+                    return (KeyValueStatus.Deleted, entry.Version, "");
             }
 
             if (!long.TryParse(entry.Value ?? "0", out var number))
-                return (KeyValueOutcome.NotANumber, entry.Version, "");
+                return (KeyValueStatus.NotANumber, entry.Version, "");
             if (number > long.MaxValue - 5)
-                return (KeyValueOutcome.Overflow, entry.Version, "");
+                return (KeyValueStatus.Overflow, entry.Version, "");
             var sum = (number + 5).ToString();
-            return (KeyValueOutcome.Written, Write(step.Key, sum), sum);
+            return (KeyValueStatus.Written, Write(step.Key, sum), sum);
         }
 
         private long Write(string key, string value)

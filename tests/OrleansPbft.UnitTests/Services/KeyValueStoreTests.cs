@@ -16,23 +16,23 @@ public sealed class KeyValueStoreTests
     [Fact]
     public void A_value_is_read_back_with_its_version()
     {
-        Assert.Equal(KeyValueOutcome.NotFound, Get("greeting").Outcome);
+        Assert.Equal(KeyValueStatus.NotFound, Get("greeting").Status);
 
         var written = Put("greeting", "hello");
         var found = Get("greeting");
 
-        Assert.Equal((KeyValueOutcome.Written, 1), (written.Outcome, written.Version));
-        Assert.Equal((KeyValueOutcome.Found, 1, "hello"), (found.Outcome, found.Version, Text(found)));
+        Assert.Equal((KeyValueStatus.Written, 1), (written.Status, written.Version));
+        Assert.Equal((KeyValueStatus.Found, 1, "hello"), (found.Status, found.Version, Text(found)));
     }
 
     [Fact]
     public void A_condition_holds_for_one_version_only()
     {
-        Assert.Equal((KeyValueOutcome.VersionMismatch, 0), Outcome(Put("k", "a", ifVersion: 1)));
-        Assert.Equal((KeyValueOutcome.Written, 1), Outcome(Put("k", "a", ifVersion: 0)));
-        Assert.Equal((KeyValueOutcome.VersionMismatch, 1), Outcome(Put("k", "b", ifVersion: 0)));
-        Assert.Equal((KeyValueOutcome.Written, 2), Outcome(Put("k", "b", ifVersion: 1)));
-        Assert.Equal((KeyValueOutcome.VersionMismatch, 2), Outcome(Put("k", "c", ifVersion: 1)));
+        Assert.Equal((KeyValueStatus.VersionMismatch, 0), Outcome(Put("k", "a", ifVersion: 1)));
+        Assert.Equal((KeyValueStatus.Written, 1), Outcome(Put("k", "a", ifVersion: 0)));
+        Assert.Equal((KeyValueStatus.VersionMismatch, 1), Outcome(Put("k", "b", ifVersion: 0)));
+        Assert.Equal((KeyValueStatus.Written, 2), Outcome(Put("k", "b", ifVersion: 1)));
+        Assert.Equal((KeyValueStatus.VersionMismatch, 2), Outcome(Put("k", "c", ifVersion: 1)));
         Assert.Equal("b", Text(Get("k")));
     }
 
@@ -41,14 +41,14 @@ public sealed class KeyValueStoreTests
     public void Versions_are_not_used_again_after_a_delete()
     {
         Put("k", "a");
-        Assert.Equal((KeyValueOutcome.VersionMismatch, 1), Outcome(Delete("k", ifVersion: 9)));
-        Assert.Equal((KeyValueOutcome.Deleted, 1), Outcome(Delete("k", ifVersion: 1)));
-        Assert.Equal((KeyValueOutcome.NotFound, 0), Outcome(Delete("k")));
+        Assert.Equal((KeyValueStatus.VersionMismatch, 1), Outcome(Delete("k", ifVersion: 9)));
+        Assert.Equal((KeyValueStatus.Deleted, 1), Outcome(Delete("k", ifVersion: 1)));
+        Assert.Equal((KeyValueStatus.NotFound, 0), Outcome(Delete("k")));
 
         var again = Put("k", "a");
 
         Assert.True(again.Version > 1);
-        Assert.Equal((KeyValueOutcome.VersionMismatch, again.Version), Outcome(Put("k", "b", ifVersion: 1)));
+        Assert.Equal((KeyValueStatus.VersionMismatch, again.Version), Outcome(Put("k", "b", ifVersion: 1)));
     }
 
     [Fact]
@@ -70,7 +70,7 @@ public sealed class KeyValueStoreTests
         Put("n", value);
         var root = _store.State.Root;
 
-        Assert.Equal((KeyValueOutcome.NotANumber, 1), Outcome(Increment("n", 1)));
+        Assert.Equal((KeyValueStatus.NotANumber, 1), Outcome(Increment("n", 1)));
 
         Assert.Equal(root, _store.State.Root);
     }
@@ -81,11 +81,11 @@ public sealed class KeyValueStoreTests
         Increment("n", long.MaxValue);
         var root = _store.State.Root;
 
-        Assert.Equal((KeyValueOutcome.Overflow, 1), Outcome(Increment("n", 1)));
+        Assert.Equal((KeyValueStatus.Overflow, 1), Outcome(Increment("n", 1)));
         Assert.Equal(root, _store.State.Root);
         Assert.Equal("0", Text(Increment("n", -long.MaxValue)));
         Assert.Equal(long.MinValue.ToString(), Text(Increment("m", long.MinValue)));
-        Assert.Equal(KeyValueOutcome.Overflow, Increment("m", -1).Outcome);
+        Assert.Equal(KeyValueStatus.Overflow, Increment("m", -1).Status);
     }
 
     [Theory]
@@ -115,7 +115,7 @@ public sealed class KeyValueStoreTests
         var longest = new string('k', KeyValueStore.MaxKeyBytes);
         var largest = new byte[KeyValueStore.MaxValueBytes];
 
-        Assert.Equal(KeyValueOutcome.Written, _service.KeyValue(KeyValueOperation.Put(longest, largest)).Outcome);
+        Assert.Equal(KeyValueStatus.Written, _service.KeyValue(KeyValueOperation.Put(longest, largest)).Status);
         Assert.Equal(largest.Length, Get(longest).Value.Length);
         Assert.Contains(
             "the limit is 1024",
@@ -234,7 +234,7 @@ public sealed class KeyValueStoreTests
             Assert.Equal(root, _store.State.Root);
         }
 
-        Assert.Equal((KeyValueOutcome.Written, 2), Outcome(Put("k", "next")));
+        Assert.Equal((KeyValueStatus.Written, 2), Outcome(Put("k", "next")));
     }
 
     [Fact]
@@ -322,8 +322,8 @@ public sealed class KeyValueStoreTests
 
     private static string Text(KeyValueResult result) => Encoding.UTF8.GetString(result.Value.Span);
 
-    private static (KeyValueOutcome Outcome, long Version) Outcome(KeyValueResult result) =>
-        (result.Outcome, result.Version);
+    private static (KeyValueStatus Outcome, long Version) Outcome(KeyValueResult result) =>
+        (result.Status, result.Version);
 
     private KeyValueResult Get(string key) => _service.KeyValue(KeyValueOperation.Get(key));
 

@@ -13,7 +13,7 @@ public sealed class WorkOrderTests
         foreach (var (index, client) in clients.Index())
         {
             new Reminders(state).Add(
-                new OneWayCall("Account", $"{index}", "Receive", 1, new(1, index, 0), "Account/sender", null, [])
+                new OneWayCall("Account", $"{index}", "Receive", 1, new(new(1), index, 0), "Account/sender", null, [])
                 {
                     Origin = $"{new WorkOrigin(new(client), User: null, Member: null)}",
                 }

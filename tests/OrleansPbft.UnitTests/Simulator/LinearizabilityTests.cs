@@ -19,11 +19,11 @@ public sealed class LinearizabilityTests
         Call(0, 1, Put("k", "a"), Written(1));
         Call(2, 3, Get("k"), Found(1, "a"));
         Call(4, 5, Increment("n", 5), Written(2, "5"));
-        Call(6, 7, Delete("k"), new(KeyValueOutcome.Deleted, 1, ""));
-        Call(8, 9, Get("k"), new(KeyValueOutcome.NotFound));
-        Call(10, 11, Put("k", "b", ifVersion: 1), new(KeyValueOutcome.VersionMismatch));
+        Call(6, 7, Delete("k"), new(KeyValueStatus.Deleted, 1, ""));
+        Call(8, 9, Get("k"), new(KeyValueStatus.NotFound));
+        Call(10, 11, Put("k", "b", ifVersion: 1), new(KeyValueStatus.VersionMismatch));
         Call(12, 13, Put("k", "b", ifVersion: 0), Written(4));
-        Call(14, 15, Increment("k", 1), new(KeyValueOutcome.NotANumber, 4, ""));
+        Call(14, 15, Increment("k", 1), new(KeyValueStatus.NotANumber, 4, ""));
 
         _checker.Check();
 
@@ -132,7 +132,7 @@ public sealed class LinearizabilityTests
         Call(5, 6, Get("a"), Found(1, "x"));
         _checker.Check();
 
-        Call(5, 6, Get("a"), new(KeyValueOutcome.NotFound)); // b was already seen as written
+        Call(5, 6, Get("a"), new(KeyValueStatus.NotFound)); // b was already seen as written
         Fails("calls on a, b");
     }
 
@@ -186,7 +186,7 @@ public sealed class LinearizabilityTests
                     (10 * i) + 5 - before,
                     (10 * i) + 5 + after,
                     Get("k"),
-                    value == 0 ? new(KeyValueOutcome.NotFound) : Found(value, $"{value}")
+                    value == 0 ? new(KeyValueStatus.NotFound) : Found(value, $"{value}")
                 );
             else
                 Call((10 * i) + 5 - before, (10 * i) + 5 + after, Increment("k", 1), Written(++value, $"{value}"));
@@ -208,9 +208,9 @@ public sealed class LinearizabilityTests
     private static WorkloadOperation Increment(string key, long by) =>
         new(WorkloadOperationKind.Increment, key, By: by);
 
-    private static ModelResult Written(long version, string value = "") => new(KeyValueOutcome.Written, version, value);
+    private static ModelResult Written(long version, string value = "") => new(KeyValueStatus.Written, version, value);
 
-    private static ModelResult Found(long version, string value) => new(KeyValueOutcome.Found, version, value);
+    private static ModelResult Found(long version, string value) => new(KeyValueStatus.Found, version, value);
 
     private void Call(long invoked, long returned, WorkloadOperation operation, ModelResult result) =>
         Call(invoked, returned, [operation], [result]);

@@ -216,7 +216,7 @@ public sealed class ReadRaceTests
         {
             Assert.True(OperationResults.TryRead(results, out var read));
             Assert.True(KeyValueResult.TryRead(Assert.Single(read).Data, out var result));
-            return result.Outcome == KeyValueOutcome.NotFound
+            return result.Status == KeyValueStatus.NotFound
                 ? 0
                 : long.Parse(Encoding.UTF8.GetString(result.Value.Span), CultureInfo.InvariantCulture);
         }

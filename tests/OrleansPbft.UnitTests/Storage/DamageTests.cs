@@ -350,7 +350,7 @@ public sealed class DamageTests
         storage = storage.AfterKill();
 
         Assert.Contains(
-            "of r0, and this is r1",
+            "to r0, but this is r1",
             Assert.Throws<JournalMismatchException>(() => Disk.Open(storage, replica: 1)).Message,
             StringComparison.Ordinal
         );
@@ -358,7 +358,7 @@ public sealed class DamageTests
         var refusal = Assert.Throws<JournalMismatchException>(() =>
             JournalDirectory.Acquire(storage, new(43), new(0), Disk.Options()).Open()
         );
-        Assert.Contains("of cluster", refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("to cluster", refusal.Message, StringComparison.Ordinal);
     }
 
     /// <summary>

@@ -65,10 +65,10 @@ public sealed class DamagedRowsTests
     {
         var opened = Disk.Open(_disk);
         opened.Journal.SaveEach(_cluster.Records[0]);
-        opened.State.Write(new WriteBatch(ChangeHistory.ChangeSpace, [new([1], 0, [1])]));
+        opened.State.Write(new WriteBatch(ChangeSetLog.ChangeSpace, [new([1], 0, [1])]));
         opened.Journal.Flush();
 
-        _disk.Engine!.Spoil(static (space, _) => space == ChangeHistory.ChangeSpace);
+        _disk.Engine!.Spoil(static (space, _) => space == ChangeSetLog.ChangeSpace);
 
         Assert.Equal(JournalHealth.Damaged, new JournalInspector(_disk).Inspect().Health);
     }

@@ -18,7 +18,7 @@ public sealed class SpaceTests
         });
 
         Assert.InRange(saved, 40, 200);
-        Assert.Contains("its replica is silent until there is some", full.Message, StringComparison.OrdinalIgnoreCase);
+        Assert.Contains("sends nothing until space is available", full.Message, StringComparison.OrdinalIgnoreCase);
         Assert.Equal(JournalState.OutOfSpace, journal.State);
         journal.Append(Make.Prepared(saved + 1)); // records that the leader appends meanwhile wait too
         Assert.Throws<JournalOutOfSpaceException>(journal.Flush);

@@ -18,7 +18,7 @@ public sealed partial class StateRecoveryTests
 
         Assert.Equal(_states[6].Digest, Run([.. Honest(), liar]).Digest);
         AssertReported($"Not used: the state at n{sequence} of {liar}");
-        AssertRefused("A state counts only with its certificate", () => Run([liar]));
+        AssertRefused("A state is usable only with its certificate", () => Run([liar]));
     }
 
     /// <summary>A correct replica that was fetching a state also has a certificate without the rows.</summary>
@@ -70,7 +70,7 @@ public sealed partial class StateRecoveryTests
             saved: new(_states[4].Id, forged.Header, forged.Ranges, forged.Rows, new MemoryStateStorage())
         );
 
-        AssertRefused("A state counts only with its certificate", () => Run([liar]));
+        AssertRefused("A state is usable only with its certificate", () => Run([liar]));
     }
 
     [Fact]
@@ -78,7 +78,7 @@ public sealed partial class StateRecoveryTests
     {
         Assert.Equal(_states[6].Digest, Run([Journal("a", [Stable(4), .. Committed(5, 6)], saved: _states[4])]).Digest);
 
-        AssertReported("It starts from the saved state at n4");
+        AssertReported("The recovery starts from the saved state at n4");
     }
 
     [Fact]

@@ -53,7 +53,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     {
         Assert.Equal(_states[6].Digest, Run([Journal("a", Committed(5, 6))], Backup(4)).Digest);
 
-        AssertReported("It starts from the saved state at n4");
+        AssertReported("The recovery starts from the saved state at n4");
         AssertReported("May be lost: calls that were acknowledged after n6");
     }
 
@@ -203,7 +203,7 @@ public sealed partial class StateRecoveryTests : IDisposable
 
         AssertRefused($"Give {journal}.", () => Run([member]));
         AssertRefused($"Give {journal}.", () => Run([Path.Combine(journal, "epoch-0")]));
-        AssertRefused("no member's journal directory. Give the one that has", () => Run([_root.FullName]));
+        AssertRefused("not a member's journal directory. Give the one that has", () => Run([_root.FullName]));
     }
 
     private static IReplicatedService[] ServicesOf(ClusterConfiguration epoch) =>

@@ -66,7 +66,7 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
     {
         try
         {
-            Tester.RunReminders();
+            Tester.RunScheduledWork();
         }
         catch (PbftOperationException failure) when (model.Blocked.Count > 0 && failure.Message.Contains("is broken"))
         {

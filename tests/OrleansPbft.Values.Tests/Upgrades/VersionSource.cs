@@ -103,8 +103,8 @@ internal sealed class VersionSource(AppVersion version)
         store.Kind switch
         {
             StoreKind.State => $"[PersistentState(\"{store.Name}\")] IPersistentState<{store.Name}Data> {store.Name}",
-            StoreKind.List => $"[FromKeyedServices(\"{store.Name}\")] IDurableList<{store.Name}Data> {store.Name}",
-            _ => $"[FromKeyedServices(\"{store.Name}\")] IDurableDictionary<int, {store.Name}Data> {store.Name}",
+            StoreKind.List => $"[FromKeyedServices(\"{store.Name}\")] IReplicatedList<{store.Name}Data> {store.Name}",
+            _ => $"[FromKeyedServices(\"{store.Name}\")] IReplicatedDictionary<int, {store.Name}Data> {store.Name}",
         };
 
     private static string Declare(Member member) =>

@@ -51,8 +51,8 @@ public sealed class PageTotal
 
 [AllowRead(GrainData.Events | GrainData.Changes | GrainData.History)]
 public sealed class Archive(
-    [FromKeyedServices("filings")] IDurableDictionary<(string Title, int Page), Filing> filings,
-    [FromKeyedServices("notes")] IDurableQueue<string> notes
+    [FromKeyedServices("filings")] IReplicatedDictionary<(string Title, int Page), Filing> filings,
+    [FromKeyedServices("notes")] IReplicatedQueue<string> notes
 ) : ReplicatedGrain, IArchive, IRemindable
 {
     private readonly HashSet<string> _words = [];

@@ -98,8 +98,8 @@ public sealed class CabinetState
 
 [AllowRead(GrainData.Keys | GrainData.State | GrainData.Events | GrainData.Changes)]
 public sealed class Cabinet(
-    [FromKeyedServices("scrolls")] IDurableList<string> scrolls,
-    [FromKeyedServices("notes")] IDurableSet<string> notes
+    [FromKeyedServices("scrolls")] IReplicatedList<string> scrolls,
+    [FromKeyedServices("notes")] IReplicatedSet<string> notes
 ) : ReplicatedGrain<CabinetState>, ICabinet, IRemindable
 {
     private const int ScrollLength = 140_000;

@@ -3,7 +3,7 @@ using OrleansPbft;
 
 namespace Shops;
 
-public sealed class ReceiptRoll([FromKeyedServices("receipts")] IDurableList<int> receipts)
+public sealed class ReceiptRoll([FromKeyedServices("receipts")] IReplicatedList<int> receipts)
     : ReplicatedGrain,
         IReceiptRoll
 {

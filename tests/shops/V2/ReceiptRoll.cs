@@ -4,7 +4,7 @@ using OrleansPbft;
 namespace Shops;
 
 [RetiredState("receipts")]
-public sealed class ReceiptRoll([FromKeyedServices("printed")] IDurableList<int> printed)
+public sealed class ReceiptRoll([FromKeyedServices("printed")] IReplicatedList<int> printed)
     : ReplicatedGrain,
         IReceiptRoll
 {

@@ -67,6 +67,6 @@ internal interface IStateStorage
     void Retain(IEnumerable<IRowReader> readers);
 }
 
-/// <summary>A part of the state cannot be read from this machine's storage, or is not what was agreed.</summary>
+/// <summary>A part of the state cannot be read from this machine's storage, or differs from the agreed state.</summary>
 internal sealed class DamagedStateException(string? detail = null, Exception? cause = null)
     : Exception($"A part of the state is missing or damaged on this machine. {detail}".TrimEnd(), cause);

@@ -27,7 +27,7 @@ internal sealed class LtHash
     // the sum once is cheaper than reordering each element.
     private byte[]? _interleaved;
 
-    /// <summary>Makes the hash of the empty set.</summary>
+    /// <summary>Creates the hash of the empty set.</summary>
     public LtHash() => _lanes = new byte[Bytes];
 
     /// <summary>Copies an <see cref="Encoded"/> hash.</summary>
@@ -106,7 +106,7 @@ internal sealed class LtHash
     }
 }
 
-/// <summary>Names some bytes by their length and their BLAKE3 digest.</summary>
+/// <summary>Identifies a byte string by its length and its BLAKE3 digest.</summary>
 internal readonly record struct ContentDescriptor(int Bytes, Digest Digest)
 {
     public const int EncodedBytes = sizeof(uint) + Digest.Bytes;

@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// Lets one scan skip the known <see cref="EmptyRanges"/>, and reports the new empty ranges that the scan discovers.
 /// </summary>
-/// <param name="onFound">Gets each empty range that is worth remembering.</param>
+/// <param name="onFound">Receives each empty range that is worth remembering.</param>
 internal sealed class ScanCursor(EmptyRanges known, KeyRange keys, bool isDescending, Action<EmptyRange> onFound)
 {
     private Row? _lastRow;

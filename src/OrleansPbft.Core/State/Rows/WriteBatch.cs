@@ -7,7 +7,8 @@ internal sealed record WriteBatch(byte Space, Row[] Rows, KeyRange? Cleared = nu
     private readonly Func<Row[]>? _computeRows;
 
     /// <summary>
-    /// Makes a batch whose rows are computed at their first use, which is usually on the thread that writes to the disk.
+    /// Creates a batch whose rows are computed at their first use, which is usually on the thread that writes to the
+    /// disk.
     /// </summary>
     /// <param name="computeRows">Must always return equal rows, because two threads may call it at once.</param>
     public WriteBatch(byte space, Func<Row[]> computeRows)

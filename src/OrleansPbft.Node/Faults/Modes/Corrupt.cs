@@ -1,7 +1,7 @@
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that the replica sends or relays.
+/// <see cref="FaultMode.Corrupt"/>: flips one bit in some of the envelopes that the replica sends or forwards.
 /// </summary>
 internal sealed class Corrupt(BehaviourContext context) : Behaviour(context)
 {

@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Equivocate"/>: every second peer gets a conflicting batch in DRAFTs and PRE-PREPAREs. For about
-/// half of the sequence numbers, the replica also sends those peers votes for the conflicting batch.
+/// <see cref="FaultMode.Equivocate"/>: every second peer receives a conflicting batch in DRAFTs and PRE-PREPAREs. For
+/// about half of the sequence numbers, the replica also sends those peers votes for the conflicting batch.
 /// </summary>
 internal sealed class Equivocate(BehaviourContext context) : Behaviour(context)
 {

@@ -4,8 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// <see cref="FaultMode.Lie"/>: each peer gets its own lie, or the truth, or both. Each client gets its own wrong
-/// result.
+/// <see cref="FaultMode.Lie"/>: each peer receives a different false message, the true message, or both. Each client
+/// receives a different wrong result.
 /// </summary>
 internal sealed class Lie(BehaviourContext context) : Behaviour(context)
 {
@@ -76,7 +76,7 @@ internal sealed class Lie(BehaviourContext context) : Behaviour(context)
     }
 
     /// <summary>
-    /// Makes a VIEW-CHANGE with a false log. Every second peer is told that the replica has prepared nothing, and the
+    /// Creates a VIEW-CHANGE with a false log. Every second peer is told that the replica has prepared nothing, and the
     /// other peers get wrong digests.
     /// </summary>
     private ViewChange Falsify(ViewChange truth, ReplicaId peer)

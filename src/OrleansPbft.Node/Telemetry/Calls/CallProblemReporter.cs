@@ -8,10 +8,10 @@ namespace OrleansPbft.Node;
 /// Writes one replica's call problems to the metrics, the log and the list of events. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// Any client can repeat a call that differs. So the metric counts every problem, but log and events get a limited
-/// number.
+/// Any client can repeat a non-deterministic call. The metric counts every problem, but log entries and events are
+/// rate-limited.
 /// </remarks>
-/// <param name="events">Null if no history is kept.</param>
+/// <param name="events">Null if events are not recorded.</param>
 internal sealed class CallProblemReporter(ReplicaId replica, ReplicaMetrics metrics, ReplicaEvents? events, ILogger log)
 {
     private readonly Dictionary<ProtocolEventKind, LogLimiter> _limits = [];

@@ -13,7 +13,7 @@ internal readonly record struct Arrow(
     string? Note
 );
 
-/// <summary>Makes arrows from what senders and receivers recorded about their messages.</summary>
+/// <summary>Builds a diagram's arrows from what senders and receivers recorded about their messages.</summary>
 internal sealed class ArrowBuilder(DiagramScope scope)
 {
     private readonly List<Arrow> _arrows = [];

@@ -20,7 +20,7 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
             _phases.Add((replica, phase, ended == 0 ? began : Math.Min(began, ended), ended));
     }
 
-    /// <summary>Makes the document, with the events that happened during the diagram.</summary>
+    /// <summary>Creates the document, with the events that happened during the diagram.</summary>
     public TraceDocument ToDocument(ReadOnlySpan<RecordedEvent> events)
     {
         var (start, end) = Span();
@@ -49,7 +49,7 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
         };
     }
 
-    /// <summary>Makes the entry for a list of diagrams.</summary>
+    /// <summary>Creates the entry for a list of diagrams.</summary>
     public TraceSummaryDocument ToSummary()
     {
         var (start, end) = Span();

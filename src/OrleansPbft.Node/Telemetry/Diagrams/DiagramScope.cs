@@ -10,7 +10,7 @@ namespace OrleansPbft.Node;
 /// <param name="Services">The names of the cluster's services, which name its operations.</param>
 internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now, IReadOnlyList<string> Services)
 {
-    /// <summary>Makes a trace of this cluster that has no times, messages, phases or events yet.</summary>
+    /// <summary>Creates a trace of this cluster that has no times, messages, phases or events yet.</summary>
     /// <param name="finished">How many of this process's replicas have finished the batch, view change or checkpoint.</param>
     public TraceDocument BeginTrace(string kind, string id, string title, int finished) =>
         new()

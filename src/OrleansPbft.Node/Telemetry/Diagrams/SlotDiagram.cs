@@ -319,7 +319,7 @@ internal sealed class SlotDiagram
             return;
         }
 
-        // The replica got a copy from another backup.
+        // The replica received a copy from another backup.
         arrows.AddAwaited(
             "pre-prepare",
             _primary,
@@ -335,7 +335,7 @@ internal sealed class SlotDiagram
             _slots[from]?.Proposals.Peers[to].ResentAt ?? 0,
             proposal.At,
             mark,
-            lie ?? "relayed, because the primary's own had not arrived"
+            lie ?? "forwarded, because the primary's own had not arrived"
         );
 
         string? FindLie(ReceivedMessage arrival) =>

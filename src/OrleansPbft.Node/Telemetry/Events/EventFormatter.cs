@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// <summary>Turns events into sentences.</summary>
 internal static class EventFormatter
 {
-    /// <summary>Makes the document of an event for the HTTP API.</summary>
+    /// <summary>Creates the document of an event for the HTTP API.</summary>
     public static EventDocument Describe(in RecordedEvent what) =>
         new()
         {

@@ -40,7 +40,7 @@ internal enum EventKind : byte
 }
 
 /// <summary>
-/// Something that happened at a replica. <see cref="EventFormatter"/> makes a sentence of it when somebody reads it.
+/// An event at a replica. <see cref="EventFormatter"/> formats the event as a sentence when it is read.
 /// </summary>
 /// <param name="Id">The event's number, from 1, assigned by the log.</param>
 /// <param name="At">When the event happened, in microseconds since 1970.</param>

@@ -217,7 +217,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
             obstacle ??= _own.Condition switch
             {
                 ReplicaCondition.Split => "has stopped serving, because no quorum could agree on a checkpoint",
-                ReplicaCondition.Diverged => "had another state than its peers, and is fetching theirs",
+                ReplicaCondition.Diverged => "diverged from its peers, and is fetching their state",
                 ReplicaCondition.Behind => "is far behind, and is fetching the state",
                 _ when isAhead => $"has executed up to {_own.LastExecuted.Value}, but a quorum stays behind that",
                 _ => null,

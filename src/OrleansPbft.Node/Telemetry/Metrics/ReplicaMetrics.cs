@@ -32,7 +32,7 @@ internal sealed record ReplicaGauges(
 );
 
 /// <summary>
-/// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument that nobody listens to costs
+/// All metrics of the replicas of one process (docs/reference/telemetry.md). An instrument without a listener costs
 /// nothing.
 /// </summary>
 internal sealed class ReplicaMetrics(Meter meter) : IDisposable
@@ -60,22 +60,22 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _rejected = meter.Counter(
         "pbft.envelopes.rejected",
         "{envelope}",
-        "Envelopes dropped before the protocol saw them, by reason."
+        "Envelopes dropped before they reached the protocol, by reason."
     );
     private readonly TaggedCounter _ignored = meter.Counter(
         "pbft.inputs.ignored",
         "{input}",
-        "Authentic inputs without effect, by reason."
+        "Authenticated inputs that the protocol ignored, by reason."
     );
     private readonly TaggedCounter _busy = meter.Counter(
         "pbft.requests.refused",
         "{request}",
-        "Requests and reads answered Busy."
+        "Requests and reads rejected with the status Busy."
     );
     private readonly TaggedCounter _deferred = meter.Counter(
         "pbft.requests.deferred",
         "{request}",
-        "Times that a request had to wait for a later batch, because its client had caused enough work."
+        "Times that a request was deferred to a later batch, because its client had reached the work limit."
     );
     private readonly TaggedCounter _callProblems = meter.Counter(
         "pbft.call.problems",
@@ -85,7 +85,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _accusations = meter.Counter(
         "pbft.accusations",
         "{accusation}",
-        "Evidence of what no correct replica sends, by kind."
+        "Messages that prove their sender faulty, by kind."
     );
     private readonly TaggedCounter _resent = meter.Counter(
         "pbft.messages.resent",
@@ -104,11 +104,11 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     );
     private readonly Histogram<double> _viewChangeDurations = meter.Durations(
         "pbft.view_change.duration",
-        "From leaving a view to the beginning of the next."
+        "Time from leaving a view until the next view begins."
     );
     private readonly Histogram<double> _checkpoints = meter.Durations(
         "pbft.checkpoint.duration",
-        "From taking a checkpoint to its being stable."
+        "Time from taking a checkpoint until it is stable."
     );
     private readonly Histogram<double> _transfers = meter.Durations(
         "pbft.state_transfer.duration",
@@ -117,7 +117,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _transferred = meter.Counter(
         "pbft.state_transfer.received",
         "By",
-        "Bytes of chunks that completed state transfers took."
+        "Bytes of chunks fetched by completed state transfers."
     );
 
     public ReplicaMetrics()
@@ -200,7 +200,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
             "pbft.peer.lag",
             () => replicas().SelectMany(LagsOf),
             "{sequence}",
-            "How far a peer is behind, as far as it said, by peer."
+            "How far a peer is behind, according to its own reports, by peer."
         );
         Meter.CreateObservableGauge(
             "pbft.queue.depth",
@@ -248,7 +248,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Gauge("pbft.state.size", "By", "The size of the state, as it counts against the quota.", static health =>
             health.Storage?.SizeBytes
         );
-        Gauge("pbft.state.quota", "By", "The size from which the state may not grow.", static health =>
+        Gauge("pbft.state.quota", "By", "The size beyond which the state may not grow.", static health =>
             health.Storage?.QuotaBytes
         );
         Meter.CreateObservableGauge(
@@ -262,12 +262,12 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                     new("pbft.member.name", member.Key)
                 ),
             "By",
-            "What a member has added to the state, by member."
+            "Bytes that a member has added to the state, by member."
         );
-        Gauge("pbft.state.member.quota", "By", "What each member may add to the state.", static health =>
+        Gauge("pbft.state.member.quota", "By", "Bytes that each member may add to the state.", static health =>
             health.Storage?.MemberLimitBytes
         );
-        Gauge("pbft.call_ids.size", "By", "The part of the state that call ids take.", static health =>
+        Gauge("pbft.call_ids.size", "By", "The part of the state that call ids occupy.", static health =>
             health.Storage?.CallIdBytes
         );
         Gauge(
@@ -282,10 +282,10 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Gauge("pbft.ledger.retention", "By", "The size beyond which the oldest entries are dropped.", static health =>
             health.Storage?.Ledger?.RetentionBytes
         );
-        Gauge("pbft.ledger.appended", "{entry}", "How many entries the ledger has ever had.", static health =>
+        Gauge("pbft.ledger.appended", "{entry}", "Entries ever appended to the ledger.", static health =>
             health.Storage?.Ledger?.Count
         );
-        Gauge("pbft.ledger.dropped", "{entry}", "How many of them are no longer retained.", static health =>
+        Gauge("pbft.ledger.dropped", "{entry}", "Ledger entries that are no longer retained.", static health =>
             health.Storage?.Ledger?.First
         );
         Gauge(
@@ -343,7 +343,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                     PeerTags[peer.Id]
                 ),
             "{replica}",
-            "1 while a peer counts for a replica's quorum, else 0, by peer."
+            "1 while a peer counts towards a replica's quorum, else 0, by peer."
         );
 
         void Gauge(string name, string unit, string description, Func<ReplicaHealthDocument, double?> read) =>

@@ -79,7 +79,7 @@ internal struct ReceivedMessage
     /// </summary>
     public long ResentAt;
 
-    /// <summary>The replica that delivered the message: its sender, or a replica that relayed it.</summary>
+    /// <summary>The replica that delivered the message: its sender, or a replica that forwarded it.</summary>
     public int From;
 
     /// <summary>True if the peer also sent a different message in the same view.</summary>

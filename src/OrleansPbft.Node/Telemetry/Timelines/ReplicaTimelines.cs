@@ -141,7 +141,7 @@ internal sealed class ReplicaTimelines
         }
     }
 
-    /// <summary>Records that the replica begins to try a draft, for the slot that it will execute next.</summary>
+    /// <summary>Records that the replica begins a draft's trial, for the slot that it will execute next.</summary>
     public void OnTrialStarted(SequenceNumber sequence, Digest draft, Instant now)
     {
         lock (_gate)

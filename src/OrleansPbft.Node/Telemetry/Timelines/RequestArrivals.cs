@@ -16,10 +16,10 @@ internal struct RequestArrival
     /// <summary>The replicas that forwarded the request to this replica.</summary>
     public ReplicaSet ForwardedBy;
 
-    /// <summary>When this replica relayed the request.</summary>
+    /// <summary>When this replica forwarded the request.</summary>
     public long RelayedAt;
 
-    /// <summary>The replica to which this replica relayed the request.</summary>
+    /// <summary>The replica to which this replica forwarded the request.</summary>
     public int RelayedTo;
 
     /// <summary>When the request first arrived, from any sender; 0 if it has not arrived.</summary>
@@ -57,7 +57,7 @@ internal sealed class RequestArrivals(int capacity)
         arrival.ForwardedBy = arrival.ForwardedBy.With(new(origin));
     }
 
-    /// <summary>Records that this replica relayed a request.</summary>
+    /// <summary>Records that this replica forwarded a request.</summary>
     public void OnRelayed(in RequestId id, int to, long at)
     {
         ref var arrival = ref GetOrReplace(id);

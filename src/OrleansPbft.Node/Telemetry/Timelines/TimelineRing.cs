@@ -34,10 +34,10 @@ internal abstract class Timeline
     protected abstract void Clear();
 }
 
-/// <summary>Keeps the newest timelines of one kind. They are made at the start and reused.</summary>
+/// <summary>Keeps the newest timelines of one kind. They are preallocated and reused.</summary>
 /// <remarks>
 /// Peers may send messages about keys far in the future, truthfully or not. Such keys may occupy at most half of the
-/// ring, so that they cannot evict all recent history.
+/// ring, so that they cannot evict all recent timelines.
 /// </remarks>
 /// <param name="capacity">How many timelines are kept; a power of two.</param>
 /// <param name="step">The distance from one key to the next.</param>

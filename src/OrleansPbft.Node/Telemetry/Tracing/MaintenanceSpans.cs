@@ -190,7 +190,7 @@ internal sealed class MaintenanceSpans(
     private PendingSpan Begin(string name, Instant now, string? cause) =>
         new(_replica, name, now, cause, FindDelayed());
 
-    /// <summary>Makes links to the traced requests that wait now.</summary>
+    /// <summary>Creates links to the traced requests that wait now.</summary>
     private List<ActivityLink> FindDelayed()
     {
         var links = new List<ActivityLink>();

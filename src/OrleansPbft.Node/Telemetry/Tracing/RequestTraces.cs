@@ -17,7 +17,7 @@ internal readonly record struct RequestTrace(ActivityContext Context, Instant Ar
 /// Keeps the trace contexts of the sampled requests that wait at a replica to be ordered or executed. Both the number of
 /// contexts and the rate at which they are added are limited. Not thread-safe.
 /// </summary>
-/// <remarks>A replica that nobody listens to keeps contexts too, and passes them on to its peers.</remarks>
+/// <remarks>A replica without a trace listener keeps contexts too, and passes them on to its peers.</remarks>
 internal sealed class RequestTraces(ActivitySource source)
 {
     // Beyond this many traces, each new trace evicts the oldest.

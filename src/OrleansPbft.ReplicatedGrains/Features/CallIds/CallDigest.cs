@@ -6,7 +6,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Tells the repetition of a call from another call with the same id, also across an upgrade.</summary>
+/// <summary>Distinguishes a retry from a different call with the same id, even across an upgrade.</summary>
 /// <remarks>
 /// A digest has two halves, and one equal half is enough. The first covers the call as it was sent, so a process can
 /// repeat its own call after any upgrade. The second leaves out the parameters and members that have their defaults.

@@ -5,10 +5,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Gives the id of one call at most one outcome, which is a result or a failure (ADR 0082).</summary>
+/// <summary>Ensures that a call id has at most one outcome: a result or a failure (ADR 0082).</summary>
 /// <remarks>
 /// Another attempt with the same id may have run, or may run later. So an answer is <em>final</em> only if the id's row
-/// backs it, and every other answer has a status which leaves the outcome unknown.
+/// records it, and every other answer has a status which leaves the outcome unknown.
 /// </remarks>
 internal abstract class CallIdGuard(RunningCall call, GrainCall request)
 {
@@ -23,7 +23,7 @@ internal abstract class CallIdGuard(RunningCall call, GrainCall request)
 
     protected IdempotencyStore Ids { get; } = new(call.State, call.Ordered!.Context.Timestamp);
 
-    /// <summary>The id's key and its row without an outcome. Null unless the id is known to be free, and to have room.</summary>
+    /// <summary>The id's key and its row without an outcome. Null unless the id is free and within quota.</summary>
     protected (string Key, SpentId Row)? Reserved { get; set; }
 
     /// <summary>A stored failure is in the reply and in the row, and the call's outcome must have room for both.</summary>
@@ -59,7 +59,7 @@ internal abstract class CallIdGuard(RunningCall call, GrainCall request)
             : Unsettled(reason);
     }
 
-    /// <summary>Stores a failure under the <see cref="Reserved"/> id, unless its owner has no room for failures.</summary>
+    /// <summary>Stores a failure under the <see cref="Reserved"/> id, if its owner's quota allows.</summary>
     protected abstract OperationResult Settle(ReadOnlyMemory<byte> reason);
 
     protected static OperationResult Unsettled(ReadOnlyMemory<byte> reason) => new(ExecutionStatus.Failed, reason);

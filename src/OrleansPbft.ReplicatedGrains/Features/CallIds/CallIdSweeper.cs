@@ -221,6 +221,6 @@ internal sealed class CallIdSweeper(ServiceState state) : BatchFeature
 
     /// <param name="Bytes">The size of the ids' rows and of this list.</param>
     /// <param name="Ids">The hashes of the ids, one after the other.</param>
-    /// <param name="Member">Has paid for the ids; null for nobody.</param>
+    /// <param name="Member">The member that was charged for the ids; null for none.</param>
     private sealed record ExpiryList(long Bytes, byte[] Ids, string? Member = null);
 }

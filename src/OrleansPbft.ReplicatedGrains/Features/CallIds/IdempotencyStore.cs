@@ -15,7 +15,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     public const string Rooms = "~room/";
     public const int HashBytes = 16;
 
-    /// <summary>The room of a client that is neither listed nor named.</summary>
+    /// <summary>The quota for the call ids of a client that is neither listed nor named.</summary>
     public const long MaxBytesOfStranger = 64 << 20;
 
     private const long MaxBytesOfUser = 16 << 20; // or of a signer
@@ -86,9 +86,9 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
         return true;
     }
 
-    /// <summary>Comes before the call, so that the size of its result cannot decide whether it counts.</summary>
+    /// <summary>Checks the quota before the call, so that its result's size cannot decide whether it commits.</summary>
     /// <returns>The <see cref="SpentId.Room"/>.</returns>
-    /// <exception cref="OperationRejectedException">The room is used up.</exception>
+    /// <exception cref="OperationRejectedException">The quota for call ids is used up.</exception>
     public string? RequireRoom(ClientId client, bool isListed)
     {
         if (isListed || ClientDirectory.Contains(state, client))
@@ -97,7 +97,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
         return state.Get<long>(room) < MaxBytesOfStranger
             ? room
             : throw new OperationRejectedException(
-                $"This client's call ids take more than {MaxBytesOfStranger} bytes. To lift that limit, give the client a name with 'pbft grains roles set'."
+                $"This client's call ids occupy more than {MaxBytesOfStranger} bytes. To lift that limit, give the client a name with 'pbft grains roles set'."
             );
     }
 
@@ -108,11 +108,11 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
         return state.Get<long>(room) < MaxBytesOfUser
             ? room
             : throw new OperationRejectedException(
-                $"This key's signed calls of the last 24 hours take more than {MaxBytesOfUser} bytes. Wait until some have expired."
+                $"This key's signed calls of the last 24 hours occupy more than {MaxBytesOfUser} bytes. Wait until some have expired."
             );
     }
 
-    /// <summary>Counts a user's large result in that user's room, or leaves the result out if the room is used up.</summary>
+    /// <summary>Charges a large result to its user's quota, or omits the result if that quota is used up.</summary>
     /// <remarks>Refusing the call instead would let a user undo a call depending on its result.</remarks>
     public SpentId LimitResult(SpentId spent, ClientId client, string? user)
     {
@@ -136,7 +136,7 @@ internal readonly struct IdempotencyStore(ServiceState state, Instant now)
     public SpentId? LimitFailure(SpentId spent, ClientId client, string? user, ProtocolOptions options)
     {
         var maxBytes = options.MaxStateBytes / RoomsForFailures;
-        // A stranger's ids have one room for all outcomes.
+        // A client that is neither listed nor named has one quota for all outcomes.
         var room = spent.Room ?? $"{Rooms}failed/{client}";
         var roomOfUser = user is null ? null : HashedKey($"{Rooms}failed/user/", client, user);
         return

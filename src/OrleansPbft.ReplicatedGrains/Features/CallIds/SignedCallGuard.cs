@@ -2,7 +2,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Gives the token of a write at most one <see cref="SignedOutcome"/>, however often it is submitted (ADR 0080).</summary>
+/// <summary>Allows a signed write at most one <see cref="SignedOutcome"/>, even if resent (ADR 0080).</summary>
 /// <remarks>Only the status Done is final, because a relay can provoke a rejection.</remarks>
 internal sealed class SignedCallGuard(RunningCall call, SignedCall signed) : CallIdGuard(call, signed.Call)
 {

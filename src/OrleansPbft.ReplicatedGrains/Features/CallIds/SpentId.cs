@@ -8,7 +8,7 @@ internal enum SpentIdKind
     /// <summary>The result is JSON, and is stored as a string. Each outcome of a signed call has this kind.</summary>
     Returned,
 
-    /// <summary>The call has returned, but its result had no room, and is stored as nil.</summary>
+    /// <summary>The call has returned, but its result exceeded the quota, and is stored as nil.</summary>
     ResultDropped,
 
     /// <summary>The result is the reason for a rejection, and is stored as bytes.</summary>
@@ -17,7 +17,7 @@ internal enum SpentIdKind
 
 /// <summary>The row of one call id. It is stored as an array, because names would double its size.</summary>
 /// <param name="Digest">The <see cref="CallDigest"/>.</param>
-/// <param name="Room">The key of the counter in which the row counts; null if its owner has no limit.</param>
+/// <param name="Room">The key of the counter to which the row is charged; null if its owner has no limit.</param>
 /// <param name="SecondRoom">The key of a second counter, for the failure of a user's call, or for a deletion in a full state.</param>
 internal readonly record struct SpentId(
     Instant ExpiresAt,

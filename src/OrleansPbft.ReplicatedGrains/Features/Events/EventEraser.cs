@@ -8,7 +8,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Through">The position of the last erased event.</param>
 internal sealed record EventErasure(EventPosition After, EventPosition Through);
 
-/// <summary>Overwrites erased events, which is more work than one call can do. It runs only after a batch with a poll.</summary>
+/// <summary>Overwrites erased events, which is too much for one call. Runs only after a scheduler poll.</summary>
 internal sealed class EventEraser(ServiceState state) : BatchFeature
 {
     public const string Prefix = "~erasure/";

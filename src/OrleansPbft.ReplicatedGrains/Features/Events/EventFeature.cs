@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A component of an activation that is told of the events which its grain publishes.</summary>
+/// <summary>A component of an activation that is notified of the events which its grain publishes.</summary>
 internal interface IEventRecorder
 {
     void OnPublished(StoredEvent published, EventPosition position);

@@ -12,8 +12,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// subscriber cannot cause backpressure.
 /// </summary>
 /// <remarks>
-/// <para>The log accepts only positions that it has had itself. So a position from another history, such as from before
-/// a restore, stays invalid however far the log grows (see <see cref="GrainOperation.NextPosition"/>).</para>
+/// <para>The log accepts only positions that it has issued itself. So any other position, such as one that a restore
+/// has lost, stays invalid however far the log grows (see <see cref="GrainOperation.NextPosition"/>).</para>
 /// <para>The events are in <see cref="EventSegments"/>. For the readers of one key, each event links to the previous
 /// event of its key, and the key's <i>marker</i> has the newest. Every 16th event of a key also has a row in an index,
 /// so that no reader follows many links. Thus the marker is the only row that each event adds to a checkpoint.</para>
@@ -269,7 +269,7 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         return size <= MaxEventBytes
             ? stored
             : throw new OperationRejectedException(
-                $"The event {published.Name} takes {size} bytes, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
+                $"The event {published.Name} is {size} bytes long, and the limit is {MaxEventBytes}. Publish what has changed, and let subscribers read the rest."
             );
     }
 

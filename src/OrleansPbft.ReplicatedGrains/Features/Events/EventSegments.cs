@@ -7,8 +7,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The rows with the events of an <see cref="EventLog"/>. Each is a <i>segment</i>: an array of consecutive events.</summary>
 /// <remarks>
-/// A checkpoint hashes and stores a segment once, however many calls have appended to it. The segments are numbered,
-/// so that none takes a scan to find. A scan would make the replica sort all rows that it has recently written.
+/// A checkpoint hashes and stores a segment once, however many calls have appended to it. The segments are numbered, so
+/// that finding one needs no scan. A scan would make the replica sort all rows that it has recently written.
 /// </remarks>
 internal readonly struct EventSegments(ServiceState state, string log)
 {
@@ -75,7 +75,7 @@ internal readonly struct EventSegments(ServiceState state, string log)
         var reader = new MessagePackReader(Split(RowOf(number)).Events);
         reader.ReadArrayHeader(); // of the event
         reader.ReadArrayHeader(); // of its position
-        return new(reader.ReadInt64(), reader.ReadInt32(), reader.ReadInt32());
+        return new(new(reader.ReadInt64()), reader.ReadInt32(), reader.ReadInt32());
     }
 
     private ReadOnlyMemory<byte> RowOf(long number)

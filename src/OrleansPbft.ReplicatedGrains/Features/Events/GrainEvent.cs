@@ -37,7 +37,7 @@ public sealed class GrainEvent
     /// Deserializes the event if its class is <typeparamref name="T"/>, or a derived class in the same assembly.
     /// </summary>
     /// <remarks>A class is identified by its <c>[Alias]</c>, or else by its namespace and name.</remarks>
-    /// <returns>True if <paramref name="value"/> is the event; false if the event has another class.</returns>
+    /// <returns>True if <paramref name="value"/> is the event; false if the event is of a different class.</returns>
     /// <exception cref="PbftResultUnreadableException">
     /// The class matches, but the data does not fit it, for example because the class lacks a member.
     /// </exception>

@@ -34,13 +34,13 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
 
     /// <summary>
     /// The end of the feed at the last answer; null before the first answer. A page has the values of that moment, and
-    /// not those at the page's position. So every read throws a <see cref="LostHistoryException"/> if the cluster's
-    /// history no longer includes this position.
+    /// not those at the page's position. So every read throws a <see cref="LostHistoryException"/> if the cluster has
+    /// lost this position in a restore.
     /// </summary>
     public EventPosition? Seen { get; set; }
 
     /// <summary>True if the client will never get an answer again.</summary>
-    public bool IsClosed => client is PbftClient { IsClosed: true };
+    public bool IsClosed => client.Signer is PbftClient { IsClosed: true };
 
     /// <summary>Returns the end of the feed. Throws unless the sources exist, and the client may read them.</summary>
     public async Task<EventPosition> GetLatestAsync(CancellationToken cancellationToken) =>

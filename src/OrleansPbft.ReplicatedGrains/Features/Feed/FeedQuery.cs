@@ -30,7 +30,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             && new MigrationStore(transaction.State, source.Grain).Progress.Failed > 0
         );
 
-    /// <summary>Runs one of the other methods, unless the caller has values from another history.</summary>
+    /// <summary>Runs one of the other methods, unless the caller has seen changes that a restore has lost.</summary>
     /// <param name="seen">The <see cref="FeedAnswer{T}.Latest"/> of the caller's previous call; null for none.</param>
     public FeedAnswer<T> Answer<T>(EventPosition? seen, Func<FeedQuery, T> read)
         where T : class

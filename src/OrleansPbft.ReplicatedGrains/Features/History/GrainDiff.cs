@@ -89,7 +89,7 @@ internal sealed class GrainDiff(GrainActivation grain)
     private static MessagePackType TypeOf(ReadOnlyMemory<byte> stored) =>
         stored.IsEmpty ? MessagePackType.Unknown : MessagePackCode.ToMessagePackType(stored.Span[0]);
 
-    /// <summary>Returns no members for a value that is no map.</summary>
+    /// <summary>Returns no members for a value that is not a map.</summary>
     private static (string Name, ReadOnlyMemory<byte> Bytes)[] MembersOf(ReadOnlyMemory<byte> stored)
     {
         if (TypeOf(stored) != MessagePackType.Map)

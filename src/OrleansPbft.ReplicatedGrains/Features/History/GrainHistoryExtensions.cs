@@ -9,7 +9,7 @@ public static class GrainHistoryExtensions
 {
     /// <summary>Reads a page of a grain's history. Its class must allow <see cref="GrainData.History"/>.</summary>
     /// <param name="client">The client that signs the read.</param>
-    /// <param name="key">The grain's key, as text.</param>
+    /// <param name="key">The grain's key.</param>
     /// <param name="query">The entries to read; null for the newest 50.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>The page, on which at least f + 1 replicas agree.</returns>
@@ -18,7 +18,7 @@ public static class GrainHistoryExtensions
     /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<GrainHistoryPage> GetHistoryAsync<TGrain>(
         this IPbftClient client,
-        string key,
+        GrainKey key,
         HistoryQuery? query = null,
         CancellationToken cancellationToken = default
     )
@@ -26,7 +26,7 @@ public static class GrainHistoryExtensions
         GrainFailure.RethrowAsync(
             new GrainClient(client).ReadHistoryAsync(
                 GrainInterface.Of(typeof(TGrain)).Name,
-                key,
+                key.Text,
                 query ?? new(),
                 cancellationToken
             ),
@@ -35,18 +35,18 @@ public static class GrainHistoryExtensions
 
     /// <summary>Gets a proof of one entry, which anybody can verify with the cluster file. The ledger keeps a copy.</summary>
     /// <param name="client">The client that signs the read.</param>
-    /// <param name="key">The grain's key, as text.</param>
+    /// <param name="key">The grain's key.</param>
     /// <param name="number">The <see cref="HistoryEntry.Number"/>.</param>
-    /// <param name="parts">What the proof reveals beside the caller, the method and the time.</param>
+    /// <param name="parts">What the proof reveals besides the caller, the method and the time.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <returns>A receipt whose <see cref="VerifiedReceipt.History"/> has the entry.</returns>
+    /// <returns>A receipt whose <see cref="VerifiedReceipt.History"/> contains the entry.</returns>
     /// <exception cref="UnauthorizedAccessException">The client may not read the history, or one of the parts.</exception>
     /// <exception cref="NotSupportedException">The cluster keeps no ledger, or the client is a tester.</exception>
     /// <exception cref="PbftOperationException">The entry does not exist, was erased, or has expired.</exception>
-    /// <exception cref="PbftException">The cluster did not answer, or gave no receipt. It is safe to try again.</exception>
+    /// <exception cref="PbftException">The cluster did not answer, or issued no receipt. Retrying is safe.</exception>
     public static Task<Receipt> GetHistoryProofAsync<TGrain>(
         this IPbftClient client,
-        string key,
+        GrainKey key,
         long number,
         HistoryParts parts,
         CancellationToken cancellationToken = default
@@ -56,7 +56,7 @@ public static class GrainHistoryExtensions
             HistoryProof.GetAsync(
                 client,
                 GrainInterface.Of(typeof(TGrain)).Name,
-                key,
+                key.Text,
                 number,
                 parts,
                 cancellationToken
@@ -67,7 +67,7 @@ public static class GrainHistoryExtensions
     /// <inheritdoc cref="GrainEvent.TryGet"/>
     /// <param name="published">The event in a history.</param>
     /// <param name="value">The deserialized event.</param>
-    /// <param name="client">The client that grain references in the event will call. Null will do for an event without any.</param>
+    /// <param name="client">The client for the event's grain references; may be null if it contains none.</param>
     public static bool TryGet<T>(
         this HistoryEvent published,
         [NotNullWhen(true)] out T? value,

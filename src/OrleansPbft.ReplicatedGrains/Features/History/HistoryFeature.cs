@@ -31,7 +31,7 @@ internal sealed class HistoryFeature : CallFeature
         params StoredChange[] changes
     ) => new HistoryStore(transaction.State, subject).Append(CreateEntry(transaction, method, changes));
 
-    /// <summary>Makes an entry with the transaction's time, cause and caller. The client that polled for scheduled work is no caller.</summary>
+    /// <summary>Creates an entry with the transaction's time, cause and caller (never the sender of a poll).</summary>
     public static StoredEntry CreateEntry(GrainTransaction transaction, string method, StoredChange[] changes)
     {
         var context = transaction.Ordered.Context;
@@ -44,11 +44,11 @@ internal sealed class HistoryFeature : CallFeature
             _ => (HistoryCause.OneWayCall, null),
         };
         HistoryCaller? caller =
-            transaction.Caller is { } client ? new($"{client}", transaction.ClientInfo?.Name, transaction.User?.Name)
-            : transaction.Work is OneWayCall { Caller: { } revoked } ? new(revoked.Client, User: revoked.User?.Name)
+            transaction.Caller is { } client ? new(client, transaction.ClientInfo?.Name, transaction.User?.Name)
+            : transaction.Work is OneWayCall { Caller: { } revoked } ? new(revoked.Client, user: revoked.User?.Name)
             : null;
         if (caller is not null && transaction.Relay is { } relay)
-            caller = caller with { Relay = $"{relay}", RelayName = transaction.Clients.FindStored(relay)?.Name };
+            caller = caller with { Relay = relay, RelayName = transaction.Clients.FindStored(relay)?.Name };
         var notes = caller is not null && transaction.Caller is null ? HistoryNotes.CallerRevoked : HistoryNotes.None;
         return new(
             context.Timestamp.Microseconds,

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Keeps a call's entries from failing a deletion, or work that was accepted earlier.</summary>
+/// <summary>Prevents a call's history entries from failing a deletion, or work that was accepted earlier.</summary>
 internal static class HistoryLimits
 {
     /// <summary>The most that <see cref="HistoryNotes.Abridged"/> adds to a row.</summary>

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Follows one activation of a grain that keeps its history, and appends the entry when the grain has been saved.</summary>
+/// <summary>Observes one activation of a grain, and appends the history entry after the grain is saved.</summary>
 /// <remarks>The entry is written inside the call's savepoint, so it is rolled back with the call.</remarks>
 internal sealed class HistoryRecorder(GrainActivation grain, HistoryFeature feature) : IEventRecorder, IReadRecorder
 {

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Says which entries a history has.</summary>
+/// <summary>Records which entries a grain's history contains.</summary>
 /// <param name="Last">See <see cref="GrainHistoryPage.Last"/>.</param>
 /// <param name="Erased">See <see cref="GrainHistoryPage.ErasedThrough"/>.</param>
 /// <param name="Expired">See <see cref="GrainHistoryPage.ExpiredThrough"/>.</param>
@@ -51,7 +51,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         key.StartsWith(Prefix, StringComparison.Ordinal)
             ? GrainPath.OfPrefix(key[Prefix.Length..])
             : GrainPath.Parse(key[GrainMetadata.Prefix.Length..])
-                ?? throw new InvalidDataException("Its key lacks the grain's type or key.");
+                ?? throw new InvalidDataException("The row key lacks the grain's type or key.");
 
     /// <param name="existed">True if the subject existed before the call.</param>
     /// <returns>

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Deletes expired entries of histories, after a batch with a poll.</summary>
+/// <summary>Deletes expired entries of histories, after a batch with a scheduler poll.</summary>
 /// <remarks>
 /// Each grain that has entries has one row, and a class's rows are sorted by the hour of their oldest entries. No row
 /// depends on the retention, so an upgrade changes that for all grains with one write.

@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
 /// <param name="Time">The agreed time, in microseconds.</param>
-/// <param name="Member">Has paid for the entry, and is credited when it expires; null for nobody.</param>
+/// <param name="Member">The member that was charged for the entry, and is credited when it expires; or null.</param>
 [StoredAsArray(Optional = 1)]
 internal sealed record StoredEntry(
     long Time,
@@ -67,7 +67,15 @@ internal sealed record StoredEntry(
     }
 
     public HistoryEntry ToDocument(long number, HistoryParts parts) =>
-        new(number, new Instant(Time).ToDateTimeOffset(), Cluster, Sequence, Operation, Method, Cause)
+        new(
+            number,
+            new Instant(Time).ToDateTimeOffset(),
+            ClusterId.TryParse(Cluster, out var cluster) ? cluster : default,
+            new(Sequence),
+            Operation,
+            Method,
+            Cause
+        )
         {
             Source = Source,
             CallingGrain = Sender,
@@ -140,7 +148,7 @@ internal sealed record StoredHistoryEvent(int Index, string Name, string? Namesp
     public HistoryEvent ToDocument(long sequence, int operation)
     {
         var published = new StoredEvent(
-            new(sequence, operation, Index),
+            new(new(sequence), operation, Index),
             Time: default,
             Key: "",
             Name,

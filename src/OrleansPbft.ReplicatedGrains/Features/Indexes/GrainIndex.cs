@@ -94,11 +94,11 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
         return (definition[..dot], definition[(dot + 1)..definition.LastIndexOf('/')]);
     }
 
-    /// <summary>Says why the property cannot be indexed; null if it can.</summary>
+    /// <summary>Returns why the property cannot be indexed; null if it can.</summary>
     public string? FindProblem()
     {
         if (_attribute is null)
-            return "has [AllowRead], but is no index. Add [Indexed], or move the rule to the class.";
+            return "has [AllowRead], but is not an index. Add [Indexed], or move the rule to the class.";
         if (property.GetMethod is not { IsStatic: false } || property.GetIndexParameters() is not [])
             return "is [Indexed], so it must be an instance property with a getter.";
         if (!OrderedKey.Supports(_type))

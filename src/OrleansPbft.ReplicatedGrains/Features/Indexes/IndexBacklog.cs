@@ -2,7 +2,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Counts the unindexed grains.</summary>
+/// <summary>Counts the grains whose indexed property cannot be computed, and which no query therefore finds.</summary>
 internal sealed class IndexBacklog(ServiceState state, IndexCatalog catalog) : BatchFeature
 {
     private long _unindexed;

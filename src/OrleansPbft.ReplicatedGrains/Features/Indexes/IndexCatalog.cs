@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Compares the indexes of the classes with those that the state has. Thread-safe.</summary>
+/// <summary>Compares the indexes of the classes with those in the replicated state. Thread-safe.</summary>
 /// <remarks>
 /// One row lists each <see cref="GrainIndex.Definition"/> with the prefix of its rows. The first outcome of a version
 /// updates that row. So every version that has written since an index was listed has also maintained that index.

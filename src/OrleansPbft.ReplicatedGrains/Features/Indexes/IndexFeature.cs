@@ -103,6 +103,6 @@ internal sealed class IndexFeature : CallFeature
             where
                 new IndexProbe(transaction).TermOf(index, path.Key) is not IndexStore.Failed and var current
                 && current != stored
-            select $"the index {index.Name} lists it under another value than its getter now gives. Raise the Version in its [Indexed], so that the index is filled again."
+            select $"the index {index.Name} lists it under a different value than its getter now returns. Raise the Version in its [Indexed], so that the index is filled again."
         ).FirstOrDefault();
 }

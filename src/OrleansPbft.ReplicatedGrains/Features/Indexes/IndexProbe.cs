@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Computes the terms of stored grains in made-up calls, each of which has the full limits and changes nothing.</summary>
+/// <summary>Computes stored grains' index terms in synthetic calls, each with full limits and no effect.</summary>
 internal sealed class IndexProbe(GrainTransaction outer)
 {
     /// <summary>The cost of all probes so far.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers the queries of the indexes of one class.</summary>
-/// <param name="reader">The client to whom the rules of access apply; null for a grain, or for the replica's operator.</param>
+/// <param name="reader">The client whose access is checked; null for a grain, or for the replica's operator.</param>
 internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain, ClientId? reader)
 {
     /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>

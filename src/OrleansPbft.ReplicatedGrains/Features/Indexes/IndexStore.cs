@@ -27,8 +27,8 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
         new(
             index.Name,
             state.Keys($"{index.Grain.Name}/").Any() ? IndexState.Filling : IndexState.Ready,
-            Scanned: 0,
-            Unindexed: 0
+            scanned: 0,
+            unindexed: 0
         );
 
     /// <summary>Returns the name under which the <see cref="GrainMetadata"/> has a term: the number in the index's prefix.</summary>

@@ -114,7 +114,7 @@ internal sealed record MigrationScan(
 
         // One grain has taken the whole slice. Whoever has made it so large must not keep the others waiting.
         var migration = store.Class.FindMigration(ReadRecord(state, keys[0]));
-        SetAside(outer, store, keys[0], migration, "It is large, so the scan finishes it after the other grains.");
+        SetAside(outer, store, keys[0], migration, "The grain is large, so the scan finishes it after the others.");
         return (keys[1], null, 1);
     }
 
@@ -186,7 +186,7 @@ internal sealed record MigrationScan(
         {
             call.State.RollbackTo(savepoint);
             call.Steps += GrainPrices.StepsPerFailure;
-            // Waiting for an index, or for the pages of a grain that this one calls, is no fault.
+            // Waiting for an index, or for the pages of a grain that this one calls, is not a fault.
             if (failure.GetBaseException() is not (PbftMigrationPendingException or PbftIndexNotReadyException))
                 call.Runner.Observer?.OnFailed(
                     $"The migration {step}",

@@ -134,12 +134,12 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
     }
 }
 
-/// <summary>What a class asks of its stored grains.</summary>
+/// <summary>The migrations and retirements that a class requires of its stored grains.</summary>
 /// <param name="Retirements">A digest of <see cref="GrainClass.Retirements"/>.</param>
 /// <param name="Code">A digest of the code of the migrations.</param>
 internal sealed record MigrationTarget(int Version, string Retirements, string Code);
 
-/// <param name="Scan">The <see cref="GrainScan.Prefix"/> of the scan that counts.</param>
+/// <param name="Scan">The <see cref="GrainScan.Prefix"/> of the current scan.</param>
 /// <param name="Failures">The prefix of the rows of failed grains. No class has had it, because deleted rows may still be hidden.</param>
 /// <param name="IsScanning">True until the scan has visited each grain. Its later passes visit only the failed ones.</param>
 /// <param name="IsMigrating">True until each grain is migrated or has failed in the second pass too. False for a scan that only purges.</param>

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json.Serialization;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -30,7 +31,7 @@ public enum OutboxStatus
     Disagreed,
 
     /// <summary>
-    /// The member's handler has succeeded, so the request was carried out. But its answer cannot be delivered, for
+    /// The member's handler has succeeded, so the request was carried out. But the answer cannot be delivered, for
     /// example because it exceeds 16 KiB.
     /// </summary>
     AnswerUnusable,
@@ -43,29 +44,44 @@ public enum OutboxStatus
 }
 
 /// <summary>The outcome of an outbox request, which the grain's callback receives once.</summary>
-/// <param name="Id">The id of the request. The member's handler saw the same id.</param>
-/// <param name="Status">How the request ended.</param>
-/// <param name="Answer">The answer; the default value unless the status is <see cref="OutboxStatus.Answered"/>.</param>
-/// <param name="Error">
-/// The reason if the status is <see cref="OutboxStatus.Refused"/>, <see cref="OutboxStatus.AnswerUnusable"/> or
-/// <see cref="OutboxStatus.Cancelled"/>; otherwise null. It is the reason of the first of <paramref name="Members"/>.
-/// </param>
-/// <param name="Members">
-/// The names of the members that reported this outcome; empty if the request expired or the members disagreed.
-/// </param>
 /// <typeparam name="TAnswer">The type of the answer.</typeparam>
-public sealed record OutboxResult<TAnswer>(
-    Guid Id,
-    OutboxStatus Status,
-    TAnswer? Answer,
-    string? Error,
-    IReadOnlyList<string> Members
-);
+public sealed record OutboxResult<TAnswer>
+{
+    [JsonConstructor]
+    internal OutboxResult(Guid id, OutboxStatus status, TAnswer? answer, string? error, IReadOnlyList<string> members)
+    {
+        Id = id;
+        Status = status;
+        Answer = answer;
+        Error = error;
+        Members = members;
+    }
+
+    /// <summary>The id of the request. The member's handler saw the same id.</summary>
+    public Guid Id { get; }
+
+    /// <summary>How the request ended.</summary>
+    public OutboxStatus Status { get; }
+
+    /// <summary>The answer; the default value unless the status is <see cref="OutboxStatus.Answered"/>.</summary>
+    public TAnswer? Answer { get; }
+
+    /// <summary>
+    /// The reason if the status is <see cref="OutboxStatus.Refused"/>, <see cref="OutboxStatus.AnswerUnusable"/> or
+    /// <see cref="OutboxStatus.Cancelled"/>; otherwise null. It is the reason of the first of <see cref="Members"/>.
+    /// </summary>
+    public string? Error { get; }
+
+    /// <summary>
+    /// The names of the members that reported this outcome; empty if the request expired or the members disagreed.
+    /// </summary>
+    public IReadOnlyList<string> Members { get; }
+}
 
 /// <summary>
 /// Thrown by a member's handler to refuse a request permanently. After any other exception, the handler is retried.
 /// </summary>
-/// <param name="message">The reason that the grain gets, up to 4,000 characters.</param>
+/// <param name="message">The reason that the grain receives, up to 4,000 characters.</param>
 public sealed class OutboxRefusedException(string message) : Exception(message);
 
 /// <summary>
@@ -162,7 +178,7 @@ public sealed class GrainOutbox
         ArgumentNullException.ThrowIfNull(callback);
         var (transaction, type) = (_grain.RequireLoaded().Transaction, request.GetType());
         if (timeout <= TimeSpan.Zero || timeout > Reminder.MaxTime)
-            throw new OperationRejectedException($"A request expires within ten years, not in {timeout}.");
+            throw new OperationRejectedException($"A request must expire within ten years, not in {timeout}.");
         var name = _grain.Class.Callbacks.NameOf(callback, _grain.Instance);
         if (
             Codecs

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Tells the silo which requests wait, and ends the wait for former members.</summary>
+/// <summary>Notifies the silo of pending outbox requests, and stops waiting for former members.</summary>
 internal sealed class OutboxBacklog(ServiceState state, IGrainServiceObserver? observer) : BatchFeature
 {
     private readonly OutboxStore _outbox = new(state);

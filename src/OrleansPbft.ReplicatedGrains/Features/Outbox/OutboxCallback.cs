@@ -1,3 +1,4 @@
+using System.Reflection;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -56,7 +57,13 @@ internal sealed record OutboxCallback(
         return GrainCallbacks.Invoke(
             method,
             instance,
-            Activator.CreateInstance(method.GetParameters()[0].ParameterType, Id, status, answer, first?.Error, members)
+            Activator.CreateInstance(
+                method.GetParameters()[0].ParameterType,
+                BindingFlags.Instance | BindingFlags.NonPublic,
+                binder: null,
+                [Id, status, answer, first?.Error, members],
+                culture: null
+            )
         );
     }
 }

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Takes the answers of members to the requests of the <see cref="GrainOutbox"/>.</summary>
+/// <summary>Accepts the answers of members to the requests of the <see cref="GrainOutbox"/>.</summary>
 internal sealed class OutboxFeature : CallFeature
 {
     private readonly Dictionary<(GrainClass Grain, string Name), Type?> _requestTypes = [];

@@ -7,28 +7,49 @@ namespace OrleansPbft;
 /// <summary>
 /// One attempt of a member to handle a request that a grain has sent through its <see cref="GrainOutbox"/>.
 /// </summary>
-/// <param name="Id">
-/// The id of the request, which is the same in every attempt, also after a restart. Pass it to external systems as an
-/// idempotency key, unless the request has a key of its own, such as an invoice number. Such a key is safer, because a
-/// grain that sends the request again after a recovery from a backup gets a new id.
-/// </param>
-/// <param name="Member">The name of the member that is asked.</param>
-/// <param name="Attempt">
-/// The number of this attempt, from 1. The count starts again when the silo restarts, so 1 does not prove that there
-/// was no earlier attempt.
-/// </param>
-/// <param name="Services">A scope of the silo's services, for this attempt.</param>
-/// <param name="CancellationToken">
-/// Cancelled at the request's deadline, after five minutes, when the operator ends the request, and when the silo
-/// stops. A handler that ignores the token counts towards its 16 concurrent requests until it returns.
-/// </param>
-public sealed record OutboxContext(
-    Guid Id,
-    string Member,
-    int Attempt,
-    IServiceProvider Services,
-    CancellationToken CancellationToken
-);
+public sealed record OutboxContext
+{
+    /// <summary>Creates a context, for example to call a handler in a unit test.</summary>
+    public OutboxContext(
+        Guid id,
+        string member,
+        int attempt,
+        IServiceProvider services,
+        CancellationToken cancellationToken
+    )
+    {
+        Id = id;
+        Member = member;
+        Attempt = attempt;
+        Services = services;
+        CancellationToken = cancellationToken;
+    }
+
+    /// <summary>
+    /// The id of the request, which is the same in every attempt, even after a restart. Pass it to external systems as
+    /// an idempotency key, unless the request has a key of its own, such as an invoice number. Such a key is safer,
+    /// because a grain that sends the request again after a recovery from a backup gets a new id.
+    /// </summary>
+    public Guid Id { get; }
+
+    /// <summary>The name of the member that is asked.</summary>
+    public string Member { get; }
+
+    /// <summary>
+    /// The number of this attempt, starting at 1. The count starts again when the silo restarts, so 1 does not prove
+    /// that there was no earlier attempt.
+    /// </summary>
+    public int Attempt { get; }
+
+    /// <summary>A scope of the silo's services, for this attempt.</summary>
+    public IServiceProvider Services { get; }
+
+    /// <summary>
+    /// Cancelled at the request's deadline, after five minutes, when the operator ends the request, and when the silo
+    /// stops. A handler that ignores the token counts towards its limit of 16 concurrent requests until it returns.
+    /// </summary>
+    public CancellationToken CancellationToken { get; }
+}
 
 /// <summary>Registers the handlers with which a member carries out the outbox requests of grains.</summary>
 public static class OutboxServiceCollectionExtensions

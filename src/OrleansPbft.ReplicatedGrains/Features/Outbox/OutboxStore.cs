@@ -158,7 +158,7 @@ internal sealed class OutboxStore(ServiceState state)
     {
         if (value.Bytes.Length > maxBytes)
             throw new OperationRejectedException(
-                $"{what} takes {value.Bytes.Length} bytes, and the limit is {maxBytes}."
+                $"{what} is {value.Bytes.Length} bytes long, and the limit is {maxBytes}."
             );
     }
 

@@ -6,13 +6,13 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Finds the value that a member has in objects that were stored without it. That runs the constructor of its class in
-/// made-up calls, which are the same at every replica.
+/// synthetic calls, which are the same at every replica.
 /// </summary>
 /// <param name="owner">The codec of the class that has the member.</param>
 /// <param name="codec">The codec of the member's type.</param>
 internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 {
-    /// <summary>Stands for a default that no call has needed yet, or whose constructor fails in a made-up call.</summary>
+    /// <summary>Marks a default that no call has needed yet, or whose constructor fails in a synthetic call.</summary>
     public const string Unknown = "unknown";
 
     /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
@@ -55,7 +55,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         }
     }
 
-    /// <summary>Begins a made-up call, whose time, caller and random numbers follow from its number.</summary>
+    /// <summary>Begins a synthetic call, whose time, caller and random numbers follow from its number.</summary>
     public static GrainTransaction Begin(GrainClasses classes, ServiceState state, int number, CallBudget budget)
     {
         var call = new OperationContext(
@@ -67,7 +67,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         );
         return new(classes, state, new(call), call.Client, budget)
         {
-            ClientInfo = new($"{call.Client}", $"caller-{number}", []) { Domain = $"domain-{number}" },
+            ClientInfo = new(call.Client, $"caller-{number}", []) { Domain = $"domain-{number}" },
         };
     }
 

@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Two versions of an enum. A value without a name is stored as its number, and imported data may have the name of a
-/// combination. Both are rare, so a change that affects them is refused only if such a text is stored.
+/// combination. Both are rare, so a change that affects them is refused only if such a value is stored.
 /// </summary>
 internal sealed class EnumChange(SchemaLine old, SchemaLine now)
 {

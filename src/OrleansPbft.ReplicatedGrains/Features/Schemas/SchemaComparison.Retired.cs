@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-// What a class has retired, and its migrations.
+// The part of the comparison that checks a class's retired members and its migrations.
 internal sealed partial class SchemaComparison
 {
     /// <summary>The highest migration that the recorded class had and this one lacks; 0 for none. No grain may still need it.</summary>

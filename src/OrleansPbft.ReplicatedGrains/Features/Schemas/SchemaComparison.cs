@@ -4,7 +4,7 @@ using System.Reflection;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Compares the recorded schema of a grain type with its current class, and makes the schema that replaces the record.
+/// Compares the recorded schema of a grain type with its current class, and builds the schema that replaces the record.
 /// </summary>
 /// <remarks>
 /// Stored bytes name no types, so the comparison follows the keys as a reader does, and pairs the types that it meets.
@@ -59,8 +59,8 @@ internal sealed partial class SchemaComparison
     public List<string> Risks { get; } = [];
 
     /// <summary>
-    /// The changes that endanger messages, each with a remedy. Calls go on after the check of an upgrade, so it proves
-    /// nothing that no such message is stored yet.
+    /// The changes that endanger messages, each with a remedy. Calls continue after the check of an upgrade, and may
+    /// store such a message even if none is stored yet.
     /// </summary>
     public List<string> MessageRisks { get; } = [];
 

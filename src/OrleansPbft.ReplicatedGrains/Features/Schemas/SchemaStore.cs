@@ -35,7 +35,7 @@ internal sealed record SchemaUpdate(
     /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
     public IReadOnlyList<string> MessageRisks { get; init; } = [];
 
-    /// <summary>Says why the calls of the class must fail; null if they may run.</summary>
+    /// <summary>Returns why the calls of the class must fail; null if they may run.</summary>
     public string? FindObstacle(RemovalConsent consent) =>
         BlockingConflict is not null ? $"This version of the grains would misread stored data. {BlockingConflict}"
         : Array.Find(Retirements, one => Removal.BlocksCalls(one.Name) && !consent.Allows(one.Name)) is { } unapproved
@@ -43,9 +43,9 @@ internal sealed record SchemaUpdate(
         : null;
 }
 
-/// <summary>Keeps the schema of each grain type in the replicated state, beside the data that it describes.</summary>
+/// <summary>Stores the schema of each grain type in the replicated state, beside the data that it describes.</summary>
 /// <remarks>
-/// A row is written in the outcome of a call, so a correct replica has computed it, and every copy of the state has it.
+/// A row is written in the outcome of a call, so a correct replica has computed it, and every state copy includes it.
 /// </remarks>
 internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 {

@@ -53,7 +53,7 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
         ArgumentNullException.ThrowIfNull(observer);
         if (_log is null && StreamObservers.DelegatesOf(observer) is (_, null))
             throw new ArgumentException(
-                "Give an onErrorAsync too. Without it, nobody would learn of a gap.",
+                "Pass an onErrorAsync too. Without it, missed items would go unreported.",
                 nameof(observer)
             );
         var (grain, client) = (Grain, await connect());

@@ -31,8 +31,8 @@ internal sealed partial class ObserverDispatcher(
     private Exception? _unreported;
 
     /// <summary>
-    /// Says whether this silo now forwards the calls of observers that were created with Orleans. All silos that share
-    /// a client key read the same calls, so only one silo may forward them.
+    /// Returns whether this silo now forwards the calls of observers that were created with Orleans. All silos that
+    /// share a client key read the same calls, so only one silo may forward them.
     /// </summary>
     public Func<bool> ForwardsToOrleans { get; init; } = static () => true;
 

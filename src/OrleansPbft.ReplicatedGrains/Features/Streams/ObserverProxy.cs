@@ -92,7 +92,7 @@ internal class ObserverProxy : DispatchProxy
         }
         catch (JsonException)
         {
-            throw new OperationRejectedException($"The arguments of an observer have at most {MaxDepth - 2} levels.");
+            throw new OperationRejectedException($"An observer's arguments may nest only {MaxDepth - 2} levels deep.");
         }
 
         EventFeature.Append(

@@ -1,6 +1,8 @@
 using System.Collections;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft;
@@ -9,6 +11,7 @@ namespace OrleansPbft;
 /// A <see cref="ReplicatedObserverManager{TIdentity, TObserver}"/> in which each observer is its own identity.
 /// </summary>
 /// <typeparam name="TObserver">The interface of an observer, or of a replicated grain.</typeparam>
+[Experimental(Preview.Id)]
 public sealed class ReplicatedObserverManager<TObserver> : ReplicatedObserverManager<TObserver, TObserver>
     where TObserver : notnull
 {
@@ -22,11 +25,12 @@ public sealed class ReplicatedObserverManager<TObserver> : ReplicatedObserverMan
 /// it is stored with the field or state that holds it, and measures the time that the replicas agree on.
 /// </summary>
 /// <remarks>
-/// Unlike in Orleans, a notification that throws removes no observer, and the grain gets the exception. A grain never
-/// waits for a client, so an exception does not mean that the client is gone.
+/// Unlike in Orleans, a notification that throws removes no observer, and the exception propagates to the grain. A
+/// grain never waits for a client, so an exception does not mean that the client is gone.
 /// </remarks>
 /// <typeparam name="TIdentity">The key of a subscription, such as a user's name.</typeparam>
 /// <typeparam name="TObserver">The interface of an observer, or of a replicated grain.</typeparam>
+[Experimental(Preview.Id)]
 public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObserver>
     where TIdentity : notnull
 {
@@ -97,7 +101,7 @@ public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObse
     /// <summary>Removes the expired subscriptions, and calls the other observers.</summary>
     /// <param name="notification">Calls one observer.</param>
     /// <param name="predicate">Chooses the observers to call; null for all.</param>
-    /// <exception cref="OperationRejectedException">The call of a client's observer takes more than 16 KiB.</exception>
+    /// <exception cref="OperationRejectedException">The call of a client's observer exceeds 16 KiB.</exception>
     public void Notify(Action<TObserver> notification, Func<TObserver, bool>? predicate = null)
     {
         ClearExpired();

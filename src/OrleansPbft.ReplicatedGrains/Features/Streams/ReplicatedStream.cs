@@ -190,7 +190,7 @@ internal sealed class StreamCodec<TDeclared, T> : ScalarCodec<TDeclared>
     public override string Format(TDeclared value) =>
         value is AsyncStream<T> or ReplicatedSubscription<T>
             ? $"{value}"
-            : throw new CodecException("is not of a stream of replicated grains.");
+            : throw new CodecException("does not belong to a stream of replicated grains.");
 
     public override TDeclared Parse(ValueReader reader, string text) =>
         (TDeclared)(

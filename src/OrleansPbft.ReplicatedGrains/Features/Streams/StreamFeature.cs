@@ -86,7 +86,7 @@ internal sealed class StreamFeature : CallFeature
             return new(readable, last.Position, HasMore: true, IsExpired: false);
         var token = StreamPath.TokenOf(page.Events[0].Position);
         throw new UnauthorizedAccessException(
-            $"The next item is of {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
+            $"The next item is from {page.Events[0].Publisher}, whose events this client may not read. See [AllowRead]. To skip it, subscribe with the token ({token.SequenceNumber}, {token.EventIndex})."
         );
     }
 }

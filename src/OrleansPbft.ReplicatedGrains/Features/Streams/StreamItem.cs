@@ -51,7 +51,7 @@ internal sealed record StreamItem(
 
     public override ScheduledWork? GiveUp(string error) => Error is null ? this with { Error = error } : null;
 
-    /// <remarks>One error stands for all items in a row that find no room.</remarks>
+    /// <remarks>One error stands for all consecutive items that exceed the limit for held work.</remarks>
     public override ScheduledWork Behind(ScheduledWork last, bool isFull) =>
         !isFull ? this
         : last is StreamItem { Missed: > 0 } gap ? gap with { Missed = gap.Missed + 1 }
@@ -67,7 +67,7 @@ internal sealed record StreamItem(
         );
 
     /// <remarks>
-    /// The publisher has paid for one copy, which goes on to the last subscriber. Otherwise 500 subscribers that cannot
+    /// The publisher has paid for one copy, which passes to the last subscriber. Otherwise 500 subscribers that cannot
     /// run could fill the publisher's share of the quota.
     /// </remarks>
     public override string? FindHolder(ServiceState state) =>

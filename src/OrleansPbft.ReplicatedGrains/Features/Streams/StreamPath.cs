@@ -36,11 +36,11 @@ internal readonly record struct StreamPath(string Namespace, string Key)
     /// can serialize.
     /// </summary>
     public static StreamSequenceToken TokenOf(EventPosition position) =>
-        new EventSequenceTokenV2((position.Sequence << OperationBits) + position.Operation, position.Index);
+        new EventSequenceTokenV2((position.Sequence.Value << OperationBits) + position.Operation, position.Index);
 
     public static EventPosition PositionOf(StreamSequenceToken token) =>
         new(
-            token.SequenceNumber >> OperationBits,
+            new(token.SequenceNumber >> OperationBits),
             (int)(token.SequenceNumber & ((1 << OperationBits) - 1)),
             token.EventIndex
         );
@@ -51,6 +51,6 @@ internal readonly record struct StreamPath(string Namespace, string Key)
         space.Length <= MaxNamespaceChars && key.Length is > 0 and <= MaxKeyChars
             ? new(space, key)
             : throw new OperationRejectedException(
-                $"A stream has a namespace of up to {MaxNamespaceChars} characters, and a key of 1 to {MaxKeyChars}."
+                $"A stream must have a namespace of up to {MaxNamespaceChars} characters, and a key of 1 to {MaxKeyChars}."
             );
 }

@@ -7,12 +7,12 @@ namespace OrleansPbft;
 public static class StreamTokenExtensions
 {
     /// <summary>
-    /// Gets the token up to which a subscription has handled all items. There is such a token also before the first
+    /// Gets the token up to which a subscription has handled all items. The token is also available before the first
     /// item, and after the subscription has ended. Any thread may call this method.
     /// </summary>
-    /// <returns>The token for a later <c>SubscribeAsync</c>. An item that is still being handled comes again.</returns>
+    /// <returns>The token for a later <c>SubscribeAsync</c>. An item still being handled is redelivered.</returns>
     /// <exception cref="ArgumentException">
-    /// The subscription is of another stream provider, or of a replicated grain, which needs no token.
+    /// The subscription belongs to another stream provider, or to a replicated grain, which needs no token.
     /// </exception>
     public static StreamSequenceToken GetCurrentToken<T>(this StreamSubscriptionHandle<T> subscription) =>
         ClientStreamProvider.FindToken(subscription)
@@ -22,6 +22,6 @@ public static class StreamTokenExtensions
         );
 
     /// <summary>Converts a position, such as <see cref="PbftEventsExpiredException.ResumeAfter"/>.</summary>
-    /// <returns>The token with which a subscription gets the items after that position.</returns>
+    /// <returns>The token with which a subscription receives the items after that position.</returns>
     public static StreamSequenceToken ToStreamToken(this EventPosition position) => StreamPath.TokenOf(position);
 }

@@ -29,7 +29,7 @@ internal sealed class ClientPortConnection(
     // A connection that would have to pause for longer than this, because of rejected envelopes, is closed.
     private static readonly TimeSpan MaxPause = TimeSpan.FromSeconds(2);
 
-    // After this many frames, other connections get the thread.
+    // After this many frames, the thread is yielded to other connections.
     private const int FramesPerTurn = 32;
 
     // A client that exceeds its share of the replica's time is paused, but a shorter pause than this is not worth a

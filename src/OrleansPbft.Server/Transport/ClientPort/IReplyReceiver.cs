@@ -1,6 +1,6 @@
 namespace OrleansPbft.Server;
 
-/// <summary>A connection that takes replies. Thread-safe.</summary>
+/// <summary>The final recipient of replies in this silo: a connection or an in-process client. Thread-safe.</summary>
 internal interface IReplyReceiver
 {
     /// <summary>

@@ -4,7 +4,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Takes the envelopes that peers send over their links. Thread-safe. Its methods never wait and never throw.
+/// Receives the envelopes that peers send over their links. Thread-safe. Its methods never wait and never throw.
 /// </summary>
 internal interface IPeerInbox
 {
@@ -19,7 +19,7 @@ internal interface IPeerInbox
     /// </summary>
     bool HasRoom(ReplicaId from);
 
-    /// <summary>Takes an envelope that nobody has checked yet.</summary>
+    /// <summary>Accepts an envelope that has not been verified yet.</summary>
     /// <param name="from">
     /// The peer, proven by its certificate. The envelope itself may be authenticated by another replica.
     /// </param>

@@ -70,11 +70,11 @@ internal static class LinkRefusals
                 $"{peer} belongs to another cluster: it has another founding document. Compare the cluster.json of both.",
             nameof(LinkRefusal.Replica) =>
                 $"{peer} says that it is another replica. Is its address in cluster.json right?",
-            nameof(LinkRefusal.NoCertificate) => $"{peer} got no certificate from this silo.",
+            nameof(LinkRefusal.NoCertificate) => $"{peer} received no certificate from this silo.",
             nameof(LinkRefusal.Key) =>
                 $"{peer} does not accept this silo's key: its cluster.json has another one for replica {route.Self.Replica.Index}.",
             nameof(LinkRefusal.Epoch) =>
-                $"{peer} is in another epoch than this silo ({route.Epoch}), or runs no replica. Whoever is behind follows by itself.",
+                $"{peer} is in a different epoch than this silo ({route.Epoch}), or runs no replica. The silo that is behind catches up automatically.",
             nameof(LinkRefusal.Penalty) =>
                 $"{peer} closed the last link because of what this silo sent, and accepts no new one for a while.",
             nameof(LinkRefusal.Stopping) => $"{peer} is stopping.",

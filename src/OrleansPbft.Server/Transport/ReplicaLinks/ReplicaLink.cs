@@ -105,7 +105,7 @@ internal sealed class ReplicaLink(
             var problem =
                 _connection is null ? _problem
                 : _isOpen ? null
-                : $"{_route.PeerName} is in epoch {_peerEpoch}, but this silo is in epoch {_route.Epoch}. Whoever is behind follows by itself.";
+                : $"{_route.PeerName} is in epoch {_peerEpoch}, but this silo is in epoch {_route.Epoch}. The silo that is behind catches up automatically.";
             var (peer, address) = (_route.Peer.Index, _route.Address.ToString());
             return new(peer, address, _isOpen, _pump.Bytes, _dropped, problem, _refusal ?? _twins);
         }

@@ -60,7 +60,7 @@ internal static class ReplicaProtocol
         while (!answer.AsSpan(0, length).EndsWith("\r\n\r\n"u8))
         {
             if (length == MaxAnswerBytes)
-                throw new IOException($"The head of its answer has more than {MaxAnswerBytes} bytes.");
+                throw new IOException($"The header of its response is longer than {MaxAnswerBytes} bytes.");
             await tls.ReadExactlyAsync(answer.AsMemory(length++, 1), cancellationToken); // leaves the frames unread
         }
 
@@ -69,7 +69,7 @@ internal static class ReplicaProtocol
             lines[0].Split(' ') is not ["HTTP/1.1", var code, ..]
             || !int.TryParse(code, CultureInfo.InvariantCulture, out var status)
         )
-            throw new IOException("Its answer is not HTTP/1.1.");
+            throw new IOException("Its response is not HTTP/1.1.");
         var refusal = Array.Find(lines, static line =>
             line.StartsWith(RefusedHeader + ':', StringComparison.OrdinalIgnoreCase)
         );

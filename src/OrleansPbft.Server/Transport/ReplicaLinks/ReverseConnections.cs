@@ -49,7 +49,7 @@ internal sealed class ReverseConnections(TimeProvider time, IHostApplicationLife
         return true;
     }
 
-    /// <summary>Gives one end of a new stream to whoever has waited longest for the caller, and returns the other end.</summary>
+    /// <summary>Passes one end of a new stream to the oldest waiter for this caller, and returns the other.</summary>
     private Stream? Take(Caller caller, LinkRefusal reason)
     {
         if (caller.Client is not { } key)

@@ -75,7 +75,7 @@ internal readonly record struct SegmentHead(
     public static void WriteChecksum(Span<byte> block) =>
         BinaryPrimitives.WriteUInt32LittleEndian(block[ChecksumOffset..], Crc32C.Of(block[..ChecksumOffset]));
 
-    /// <summary>Makes the seal of this segment: a record without a number.</summary>
+    /// <summary>Creates the seal of this segment: a record without a number.</summary>
     public byte[] MakeSeal()
     {
         var seal = new byte[RecordHead.Bytes];

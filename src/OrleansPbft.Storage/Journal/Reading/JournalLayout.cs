@@ -22,7 +22,7 @@ internal sealed class JournalLayout
     /// <summary>The segments that are needed, in order. Empty if there is no journal yet.</summary>
     public IReadOnlyList<SegmentHead> Segments { get; private init; } = [];
 
-    /// <summary>The number that the next appended record gets.</summary>
+    /// <summary>The number of the next record to append.</summary>
     public long Next { get; private init; }
 
     /// <summary>The newest Snapshot record. Null if there is none.</summary>

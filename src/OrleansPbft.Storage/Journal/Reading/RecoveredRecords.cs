@@ -54,7 +54,7 @@ internal sealed class RecoveredRecords(
                     throw new JournalDamagedException(
                         JournalLayout.PathOf(storage, file.Name),
                         offset,
-                        $"record {head.Number} is no valid {RecordKinds.NameOf(kind)}"
+                        $"record {head.Number} is not a valid {RecordKinds.NameOf(kind)}"
                     );
                 }
 

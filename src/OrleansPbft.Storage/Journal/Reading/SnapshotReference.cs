@@ -3,8 +3,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The body of a Snapshot record in a replica's journal. The record says that the database durably holds the state of a
-/// checkpoint, or a later state, so the records up to that checkpoint are obsolete.
+/// The body of a Snapshot record in a replica's journal. The record states that the database durably holds the state of
+/// a checkpoint, or a later state, so the records up to that checkpoint are obsolete.
 /// </summary>
 /// <remarks>Encoded: sequence number (i64) ‖ digest (32 bytes) ‖ oldest needed segment (i64).</remarks>
 /// <param name="OldestSegment">

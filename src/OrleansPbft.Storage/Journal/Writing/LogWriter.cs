@@ -33,7 +33,7 @@ internal sealed class LogWriter : IDisposable
     /// Continues the last segment, or creates the first segment. Reusing the last segment keeps frequent restarts from
     /// growing the journal.
     /// </summary>
-    /// <exception cref="StorageFullException">There is no room for a segment.</exception>
+    /// <exception cref="StorageFullException">There is no disk space for a segment.</exception>
     public LogWriter(
         IJournalStorage storage,
         SegmentAllocator allocator,

@@ -3,9 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// Creates the segment files of a journal. A new file is filled with zeroes, gets its head and the records that every
-/// segment repeats (<see cref="ViewRecords"/>), and is flushed. Only then is the file renamed to its final name, so a
-/// crash never leaves a partial segment.
+/// Creates the segment files of a journal. A new file is filled with zeroes, receives its head and the records that
+/// every segment repeats (<see cref="ViewRecords"/>), and is flushed. Only then is the file renamed to its final name,
+/// so a crash never leaves a partial segment.
 /// </summary>
 /// <remarks>
 /// Writing zeroes allocates the disk blocks, which merely setting the length would not do. An append then changes no
@@ -28,7 +28,7 @@ internal sealed class SegmentAllocator(
     public int SegmentBytes => options.SegmentBytes;
 
     /// <summary>
-    /// Makes a segment with room for at least <paramref name="bytes"/> bytes of records, and a
+    /// Creates a segment with room for at least <paramref name="bytes"/> bytes of records, and a
     /// <see cref="RecordKinds.Mark"/> and a <see cref="RecordKinds.Seal"/> after them.
     /// </summary>
     /// <returns>The file, its head, and the offset of the first record that is not repeated.</returns>
@@ -82,7 +82,7 @@ internal sealed class SegmentAllocator(
     /// the old file.
     /// </remarks>
     /// <returns>The file, its head, and the offset after its last record.</returns>
-    /// <exception cref="StorageFullException">There is no room for the copy.</exception>
+    /// <exception cref="StorageFullException">There is no disk space for the copy.</exception>
     public (IJournalFile File, SegmentHead Head, long Offset) Reopen(long number, long fencingToken, long next)
     {
         var segment = SegmentFile.Read(storage, number);
@@ -95,7 +95,7 @@ internal sealed class SegmentAllocator(
 
     /// <summary>Replaces a segment by a durable, sealed copy.</summary>
     /// <param name="end">The number of the next segment's first record.</param>
-    /// <exception cref="StorageFullException">There is no room for a copy of it.</exception>
+    /// <exception cref="StorageFullException">There is no disk space for a copy of it.</exception>
     public void Seal(long number, long end)
     {
         var segment = SegmentFile.Read(storage, number);

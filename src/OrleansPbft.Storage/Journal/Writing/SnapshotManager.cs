@@ -95,7 +95,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     /// <returns>
     /// True if the Snapshot record must be flushed at once, because the replica or another snapshot is waiting for it.
     /// </returns>
-    public bool WriteInline() => Unwritten is { } due && !Write() && (due.IsFetched || _next is not null);
+    public bool WriteInline() => Unwritten is { } due && TryComplete() && (due.IsFetched || _next is not null);
 
     /// <summary>Notes that the record that names a snapshot is durable.</summary>
     public void OnRecordDurable(in SnapshotReference snapshot)
@@ -177,7 +177,7 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
 
     private async Task WriteAllAsync()
     {
-        while (!_stopping.IsCancellationRequested && Write())
+        while (!_stopping.IsCancellationRequested && !TryComplete())
             await Task.Delay(RetryDelay, _stopping.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // The Snapshot record still needs a flush. A replica that is waiting for this state may never flush on its own,
@@ -191,8 +191,8 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>Flushes the state database, and appends the Snapshot record for the current snapshot.</summary>
-    /// <returns>True if the disk was full, and the caller must retry.</returns>
-    private bool Write()
+    /// <returns>True if the snapshot was saved or dropped, or the journal failed. False if it needs a retry.</returns>
+    private bool TryComplete()
     {
         try
         {
@@ -202,18 +202,18 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
             // readable again, a restart returns to it, and must replay the records that this snapshot would let us
             // delete. So the snapshot is skipped.
             if (!isFetched && storage.IsDamaged)
-                return ShouldRetry();
+                return TryDrop();
             AppendRecord(new(state.Sequence, state.Digest));
-            return false;
+            return true;
         }
         catch (StorageFullException)
         {
-            return ShouldRetry();
+            return TryDrop();
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
             _journal!.Fail(failure);
-            return false;
+            return true;
         }
     }
 
@@ -225,11 +225,11 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
     }
 
     /// <summary>
-    /// Decides whether to retry a snapshot that was not saved. A fetched state is retried, because the replica waits
-    /// for it. Any other snapshot is dropped in favour of a later checkpoint.
+    /// Drops a snapshot that could not be saved, in favour of a later checkpoint. Returns false for a fetched state,
+    /// which must be retried because the replica waits for it.
     /// </summary>
     /// <remarks>Dropping a snapshot is safe, because the records remain. Their own flush reports a full disk.</remarks>
-    private bool ShouldRetry()
+    private bool TryDrop()
     {
         lock (_gate)
         {
@@ -237,12 +237,12 @@ internal sealed class SnapshotManager(BufferedStateStorage storage, JournalOptio
             {
                 if (_next?.Writes <= storage.Released)
                     (_current, _next) = (_next with { IsFetched = true }, null);
-                return true;
+                return false;
             }
 
             _current = null;
             BeginNext();
-            return false;
+            return true;
         }
     }
 

@@ -88,7 +88,7 @@ public sealed class BenchClientTests
         [
             FakeClient.Written,
             new(ExecutionStatus.Rejected, default),
-            new(ExecutionStatus.Done, new byte[] { (byte)KeyValueOutcome.VersionMismatch }),
+            new(ExecutionStatus.Done, new byte[] { (byte)KeyValueStatus.VersionMismatch }),
             new(ExecutionStatus.Done, default),
             .. Enumerable.Repeat(FakeClient.Written, 6),
         ];
@@ -103,13 +103,13 @@ public sealed class BenchClientTests
     }
 
     [Theory]
-    [InlineData(0, KeyValueOutcome.Written, true)]
-    [InlineData(0, KeyValueOutcome.Found, false)]
-    [InlineData(0, KeyValueOutcome.NotFound, false)]
-    [InlineData(100, KeyValueOutcome.Found, true)]
-    [InlineData(100, KeyValueOutcome.NotFound, true)]
-    [InlineData(100, KeyValueOutcome.Written, false)]
-    public async Task A_result_of_the_wrong_kind_counts_as_a_failure(int reads, KeyValueOutcome outcome, bool isRight)
+    [InlineData(0, KeyValueStatus.Written, true)]
+    [InlineData(0, KeyValueStatus.Found, false)]
+    [InlineData(0, KeyValueStatus.NotFound, false)]
+    [InlineData(100, KeyValueStatus.Found, true)]
+    [InlineData(100, KeyValueStatus.NotFound, true)]
+    [InlineData(100, KeyValueStatus.Written, false)]
+    public async Task A_result_of_the_wrong_kind_counts_as_a_failure(int reads, KeyValueStatus outcome, bool isRight)
     {
         var fake = new FakeClient(_ => new OperationResult(ExecutionStatus.Done, new byte[] { (byte)outcome }));
         var tally = new BenchTally();
@@ -130,7 +130,7 @@ public sealed class BenchClientTests
     {
         var fake = new FakeClient(static _ => new OperationResult(
             ExecutionStatus.Done,
-            new byte[] { (byte)KeyValueOutcome.Found }
+            new byte[] { (byte)KeyValueStatus.Found }
         ));
         var tally = new BenchTally();
 

@@ -104,10 +104,14 @@ public sealed class BenchReportTests
     [Fact]
     public void A_run_that_ended_early_says_why()
     {
-        var result = (Report with { EndedEarly = "It was stopped before its end." }).ToResult();
+        var result = (Report with { EndedEarly = "The benchmark was stopped before its end." }).ToResult();
 
-        Assert.Contains("\n  ended early It was stopped before its end.\n", result.Text, StringComparison.Ordinal);
-        Assert.Equal("It was stopped before its end.", result.Json["endedEarly"]!.GetValue<string>());
+        Assert.Contains(
+            "\n  ended early The benchmark was stopped before its end.\n",
+            result.Text,
+            StringComparison.Ordinal
+        );
+        Assert.Equal("The benchmark was stopped before its end.", result.Json["endedEarly"]!.GetValue<string>());
         Assert.Equal(ExitCode.Failure, result.ExitCode);
     }
 
@@ -118,7 +122,7 @@ public sealed class BenchReportTests
         gaveUp.OnGaveUp("It is gone.");
 
         Assert.Null(ClosedLoops.EndedEarly([whole], wasCancelled: false));
-        Assert.Equal("It was stopped before its end.", ClosedLoops.EndedEarly([whole], wasCancelled: true));
+        Assert.Equal("The benchmark was stopped before its end.", ClosedLoops.EndedEarly([whole], wasCancelled: true));
         Assert.Equal(
             $"1 of 2 clients stopped after {BenchClient.MaxFailuresInARow} failures in a row, one of them with: It is gone.",
             ClosedLoops.EndedEarly([whole, gaveUp], wasCancelled: true)

@@ -1,19 +1,20 @@
 using System.Collections.Immutable;
+using OrleansPbft.Tests;
 
 namespace OrleansPbft.ClientConsole.Tests.Bench;
 
 /// <summary>
 /// Answers every request as a script says: with one result for all its operations, or with an exception.
 /// </summary>
-internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
+internal sealed class FakeClient(Func<int, object> answer) : IFakeClient
 {
     public static readonly OperationResult Written = new(
         ExecutionStatus.Done,
-        new byte[] { (byte)KeyValueOutcome.Written }
+        new byte[] { (byte)KeyValueStatus.Written }
     );
 
     /// <summary>The answer of a cluster that wrote so many values.</summary>
-    public static BundleOutcome Answer(int operations) =>
+    public static BundleAnswer Answer(int operations) =>
         new([.. Enumerable.Repeat(Written, operations)], new(0), new(1), ReplicaSet.FirstN(2));
 
     private int _requests;
@@ -24,7 +25,7 @@ internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
     /// <summary>How many of the requests were reads.</summary>
     public int Queries => _queries;
 
-    public async Task<BundleOutcome> QueryAsync(
+    public async Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     )
@@ -35,7 +36,7 @@ internal sealed class FakeClient(Func<int, object> answer) : IPbftClient
 
     public IPbftClient For(string service) => this;
 
-    public async Task<BundleOutcome> SubmitAsync(
+    public async Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     )

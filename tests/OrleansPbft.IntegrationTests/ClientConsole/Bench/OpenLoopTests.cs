@@ -151,17 +151,17 @@ public sealed class OpenLoopTests
     }
 
     /// <summary>Answers nothing until the test says so, and records when each request began.</summary>
-    private sealed class SilentClient(ManualTime time) : IPbftClient
+    private sealed class SilentClient(ManualTime time) : IFakeClient
     {
         private readonly DateTimeOffset _start = time.GetUtcNow();
 
-        public List<TaskCompletionSource<BundleOutcome>> Requests { get; } = [];
+        public List<TaskCompletionSource<BundleAnswer>> Requests { get; } = [];
 
         public Channel<TimeSpan> Begun { get; } = Channel.CreateUnbounded<TimeSpan>();
 
         public IPbftClient For(string service) => this;
 
-        public Task<BundleOutcome> SubmitAsync(
+        public Task<BundleAnswer> SubmitAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         )
@@ -171,7 +171,7 @@ public sealed class OpenLoopTests
             return Requests[^1].Task;
         }
 
-        public Task<BundleOutcome> QueryAsync(
+        public Task<BundleAnswer> QueryAsync(
             IReadOnlyList<ReadOnlyMemory<byte>> operations,
             CancellationToken cancellationToken
         ) => throw new NotSupportedException();

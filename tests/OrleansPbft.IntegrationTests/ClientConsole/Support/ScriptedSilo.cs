@@ -46,7 +46,7 @@ public class ScriptedSilo : IAsyncLifetime
         builder.WebHost.UseUrls(Address);
         builder.UseOrleans(silo =>
         {
-            silo.UseOneProcess().UseSmallDirectoryCache();
+            silo.UseSingleSiloClustering().UseSmallDirectoryCache();
             silo.AddPbftLocalCluster(options =>
             {
                 options.FaultInjection.Enabled = true;

@@ -64,7 +64,7 @@ internal sealed class ClusteredSilos(Action<ISiloBuilder> clustering) : IAsyncDi
                 .ConfigureEndpoints(IPAddress.Loopback, TestPorts.Reserve(), gatewayPort: 0);
             clustering(silo);
             configure?.Invoke(silo);
-            silo.AddPbftReplica(folder).Services.AddSingleton<IFatalErrorHandler>(this);
+            silo.AddPbftOrleansClusterMember(folder).Services.AddSingleton<IFatalErrorHandler>(this);
         });
         _hosts[host] = true;
         return host;

@@ -91,7 +91,7 @@ internal sealed class TestSilo : IAsyncDisposable
     /// <summary>Starts a silo that has only what <paramref name="configure"/> adds.</summary>
     /// <param name="args">Settings, as on a command line.</param>
     public static async Task<TestSilo> StartWithAsync(Action<ISiloBuilder> configure, params string[] args) =>
-        new(await TestHost.StartSiloAsync(silo => configure(silo.UseOneProcess()), args));
+        new(await TestHost.StartSiloAsync(silo => configure(silo.UseSingleSiloClustering()), args));
 
     /// <summary>Keeps the view, however long a test or the machine holds up the primary.</summary>
     public static void BePatient(PbftOptions options)

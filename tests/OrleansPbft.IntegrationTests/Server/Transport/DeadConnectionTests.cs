@@ -223,7 +223,7 @@ public sealed class DeadConnectionTests : IDisposable
     {
         var options = new PbftClientOptions
         {
-            Endpoint = string.Join(',', Enumerable.Repeat($"http://127.0.0.1:{port}", endpoints)),
+            Endpoints = [.. Enumerable.Repeat(new Uri($"http://127.0.0.1:{port}"), endpoints)],
             Transport = new() { ReconnectAfter = TimeSpan.Zero },
         };
         var connection = new ClusterTarget(options).Connect(cluster, time: _time);

@@ -190,7 +190,7 @@ public sealed class FederationClientTests : IAsyncDisposable
         using var other = KeyPair.Create();
 
         Assert.Contains(
-            "a connection for each key",
+            "one connection for each key",
             Assert.Throws<ArgumentException>(() => connection.CreateClient(other)).Message,
             StringComparison.Ordinal
         );

@@ -95,8 +95,8 @@ public sealed class LinkDialTests : IDisposable
     }
 
     [Theory]
-    [InlineData("SSH-2.0-OpenSSH", 0, "Its answer is not HTTP/1.1")]
-    [InlineData("HTTP/1.1 101 ", 5000, "The head of its answer has more than 4096 bytes")]
+    [InlineData("SSH-2.0-OpenSSH", 0, "Its response is not HTTP/1.1")]
+    [InlineData("HTTP/1.1 101 ", 5000, "The header of its response is longer than 4096 bytes")]
     public async Task An_invalid_answer_opens_no_link(string head, int padding, string expected)
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0), Patient);

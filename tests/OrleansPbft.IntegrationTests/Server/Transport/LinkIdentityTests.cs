@@ -95,8 +95,8 @@ public sealed class LinkIdentityTests : IDisposable
         var next = _cluster.File.After(1).Current.Membership;
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0, membership: next));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
-        await one.Log.LineAsync("is in another epoch than this silo");
-        await zero.Log.LineAsync("is in another epoch than this silo");
+        await one.Log.LineAsync("is in a different epoch than this silo");
+        await zero.Log.LineAsync("is in a different epoch than this silo");
         Assert.Equal((0, 0), (zero.Links.Linked.Count, one.Links.Linked.Count));
 
         one.Enter(_cluster.IdentityOf(1, membership: next));

@@ -49,7 +49,7 @@ public sealed class MemberDialerTests : IDisposable
     {
         await using var zero = await LinkedSilo.StartAsync(_cluster.IdentityOf(0).Without(1));
         await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1, membership: Next));
-        await one.Log.LineAsync("is in another epoch");
+        await one.Log.LineAsync("is in a different epoch");
 
         await AssertEchoAsync(zero, to: 1);
 

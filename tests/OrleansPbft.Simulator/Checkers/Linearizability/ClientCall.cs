@@ -43,7 +43,7 @@ internal sealed class ClientCall
     {
         Returned = returned;
         Results = results;
-        if (results.FirstOrDefault(static result => result.Outcome == KeyValueOutcome.Written) is { } written)
+        if (results.FirstOrDefault(static result => result.Outcome == KeyValueStatus.Written) is { } written)
             Hint = (Hint.Place, written.Version);
     }
 

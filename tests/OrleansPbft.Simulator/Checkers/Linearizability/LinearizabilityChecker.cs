@@ -107,7 +107,7 @@ internal sealed class LinearizabilityChecker(SimulationReport report)
         var writes = new SortedDictionary<long, ClientCall>();
         foreach (var call in _calls.Where(static call => call.IsComplete))
         {
-            foreach (var result in call.Results!.Where(static result => result.Outcome == KeyValueOutcome.Written))
+            foreach (var result in call.Results!.Where(static result => result.Outcome == KeyValueStatus.Written))
             {
                 if (!writes.TryAdd(result.Version, call))
                 {

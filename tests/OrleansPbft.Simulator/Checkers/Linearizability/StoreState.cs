@@ -68,17 +68,17 @@ internal sealed class StoreState : IEquatable<StoreState>
         _entries.TryGetValue(operation.Key, out var entry);
         switch (operation.Kind, result.Outcome)
         {
-            case (WorkloadOperationKind.Get, KeyValueOutcome.Found):
+            case (WorkloadOperationKind.Get, KeyValueStatus.Found):
                 return entry is not null && entry.Value == result.Value
                     ? Learn(operation.Key, entry, result.Version)
                     : null;
-            case (WorkloadOperationKind.Get or WorkloadOperationKind.Delete, KeyValueOutcome.NotFound):
+            case (WorkloadOperationKind.Get or WorkloadOperationKind.Delete, KeyValueStatus.NotFound):
                 return entry is null ? this : null;
-            case (WorkloadOperationKind.Put, KeyValueOutcome.Written):
+            case (WorkloadOperationKind.Put, KeyValueStatus.Written):
                 return operation.IfVersion is not { } expected || MayBe(entry, expected)
                     ? Write(operation.Key, operation.Value, result.Version)
                     : null;
-            case (WorkloadOperationKind.Put, KeyValueOutcome.VersionMismatch):
+            case (WorkloadOperationKind.Put, KeyValueStatus.VersionMismatch):
                 if (operation.IfVersion is null || operation.IfVersion == result.Version)
                     return null;
                 return entry is null
@@ -86,15 +86,15 @@ internal sealed class StoreState : IEquatable<StoreState>
                         ? this
                         : null
                     : Learn(operation.Key, entry, result.Version);
-            case (WorkloadOperationKind.Delete, KeyValueOutcome.Deleted):
+            case (WorkloadOperationKind.Delete, KeyValueStatus.Deleted):
                 return entry is not null && Learn(operation.Key, entry, result.Version) is { } learned
                     ? learned.Remove(operation.Key)
                     : null;
-            case (WorkloadOperationKind.Increment, KeyValueOutcome.Written):
+            case (WorkloadOperationKind.Increment, KeyValueStatus.Written):
                 return Sum(entry, operation.By) is { } sum && sum == result.Value
                     ? Write(operation.Key, sum, result.Version)
                     : null;
-            case (WorkloadOperationKind.Increment, KeyValueOutcome.NotANumber):
+            case (WorkloadOperationKind.Increment, KeyValueStatus.NotANumber):
                 return entry is not null && Sum(entry, operation.By) is null
                     ? Learn(operation.Key, entry, result.Version)
                     : null;

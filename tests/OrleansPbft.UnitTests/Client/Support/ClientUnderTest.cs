@@ -35,13 +35,13 @@ internal sealed class ClientUnderTest : IAsyncDisposable
 
     public static byte[] Bytes(string text) => Encoding.UTF8.GetBytes(text);
 
-    public Task<OperationOutcome> Submit(string operation = "op") => Submit(CancellationToken.None, operation);
+    public Task<OperationAnswer> Submit(string operation = "op") => Submit(CancellationToken.None, operation);
 
-    public Task<OperationOutcome> Submit(CancellationToken cancel, string operation = "op") =>
+    public Task<OperationAnswer> Submit(CancellationToken cancel, string operation = "op") =>
         Client.SubmitAsync(Bytes(operation), cancel);
 
     /// <summary>Submits an operation, and returns the request that is sent for it.</summary>
-    public async Task<(Task<OperationOutcome> Task, Sent Sent)> SubmitNextAsync()
+    public async Task<(Task<OperationAnswer> Task, Sent Sent)> SubmitNextAsync()
     {
         var task = Submit();
         return (task, await Transport.NextAsync());
@@ -70,10 +70,10 @@ internal sealed class ClientUnderTest : IAsyncDisposable
         Reply(to, status, replicas: [0, 1], AgreedTimeEncoding.Encode(agreed, Replicas.Options), sequence: 0);
 
     /// <summary>Starts a read, and returns it with the message that was sent.</summary>
-    public Task<(Task<OperationOutcome> Task, Sent Sent)> QueryAsync() => QueryWithAsync(CancellationToken.None);
+    public Task<(Task<OperationAnswer> Task, Sent Sent)> QueryAsync() => QueryWithAsync(CancellationToken.None);
 
     /// <summary>Starts a read that can be cancelled.</summary>
-    public async Task<(Task<OperationOutcome> Task, Sent Sent)> QueryWithAsync(CancellationToken cancel)
+    public async Task<(Task<OperationAnswer> Task, Sent Sent)> QueryWithAsync(CancellationToken cancel)
     {
         var task = Client.QueryAsync(Bytes("get"), cancel);
         var sent = await Transport.NextAsync();
@@ -107,7 +107,7 @@ internal sealed class ClientUnderTest : IAsyncDisposable
         }
     }
 
-    public static string Text(OperationOutcome outcome) => Encoding.UTF8.GetString(outcome.Result.Data.Span);
+    public static string Text(OperationAnswer outcome) => Encoding.UTF8.GetString(outcome.Result.Data.Span);
 
     public async ValueTask DisposeAsync()
     {

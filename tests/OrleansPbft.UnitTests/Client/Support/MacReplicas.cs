@@ -53,7 +53,7 @@ internal sealed class MacReplicas : IClientTransport, IDisposable
         var isOrdered = envelope.Span[1] == (byte)MessageKind.Request; // then all replicas get it from the primary
         lock (_gate)
         {
-            foreach (var replica in isOrdered ? Cluster.Cluster.All : to)
+            foreach (var replica in isOrdered ? Cluster.Size.All : to)
                 _replicas[replica.Index].Receive(envelope);
         }
 

@@ -411,7 +411,7 @@ public sealed class StateTableTests
             Assert.True(_store.Save(TakeSnapshot()));
         }
 
-        var stored = _storage.Current.Scan(ChangeHistory.ChangeSpace, KeyRange.All).Sum(static row => row.Value.Length);
+        var stored = _storage.Current.Scan(ChangeSetLog.ChangeSpace, KeyRange.All).Sum(static row => row.Value.Length);
         Assert.InRange(stored, _table.Size / 5, _table.Size / 4);
         Assert.Equal(_store.History.Bytes, new StateStore(_storage).History.Bytes);
         Assert.DoesNotContain(_storage.Written, static batch => batch.Compacts);
@@ -422,7 +422,7 @@ public sealed class StateTableTests
         Assert.InRange(_store.History.Bytes, 1, ProtocolOptions.DefaultMinHistoryBytes);
 
         Assert.True(_store.Save(TakeSnapshot(Make.Noon.Plus(TimeSpan.FromHours(25)))));
-        Assert.Empty(_storage.Current.Scan(ChangeHistory.ChangeSpace, KeyRange.All));
+        Assert.Empty(_storage.Current.Scan(ChangeSetLog.ChangeSpace, KeyRange.All));
     }
 
     private static string Text(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);

@@ -10,7 +10,7 @@ internal static class Transfer
     /// <summary>Reads a whole chunk as a donor does; null if it is not there.</summary>
     public static byte[]? Read(this StateSnapshot donor, ChunkId id)
     {
-        var history = new ChangeHistory(donor.Storage, 0);
+        var history = new ChangeSetLog(donor.Storage, 0);
         var bytes = id.Kind switch
         {
             ChunkKind.Header when id.Number == donor.Sequence.Value => donor.Header.Encode(),

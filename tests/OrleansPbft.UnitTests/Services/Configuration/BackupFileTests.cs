@@ -74,8 +74,8 @@ public sealed class BackupFileTests : IDisposable
 
         foreach (var length in PlacesIn(bytes))
             Assert.Throws<InvalidDataException>(() => Read(bytes[..length]));
-        AssertRefused("ends too early", bytes[..^4]);
-        AssertRefused("Bytes follow its end", [.. bytes, 0]);
+        AssertRefused("is truncated", bytes[..^4]);
+        AssertRefused("has trailing bytes", [.. bytes, 0]);
     }
 
     [Fact]

@@ -28,7 +28,7 @@ public sealed class ConfigurationServiceTests
         _test.Answer(proposal, approving: "d", ready: "ab");
         var record = _test.Send(_test.Readiness("c", proposal));
 
-        Assert.Equal(("a", null, "took effect in epoch 1"), (record.Name, record.Open, record.Outcome));
+        Assert.Equal(("a", null, "took effect in epoch 1"), (record.Name, record.Open, record.OutcomeText));
         Assert.Equal((1, 512), (_test.Current.Epoch, _test.Current.Options.LogWindow));
         Assert.Equal(Founded.Id, _test.Current.Membership.ClusterId);
         Assert.NotEqual(Founded.Id, _test.Current.Membership.Id);
@@ -365,7 +365,7 @@ public sealed class ConfigurationServiceTests
         _test.Send(renewal);
 
         Assert.Equal(Key("b/2").PublicKey, _test.Current.Find("b")!.VotingKey);
-        Assert.Equal(outcome, _test.Service.RecordOf("d").Outcome);
+        Assert.Equal(outcome, _test.Service.RecordOf("d").OutcomeText);
     }
 
     /// <summary>

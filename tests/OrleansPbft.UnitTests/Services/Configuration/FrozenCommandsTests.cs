@@ -76,7 +76,8 @@ public sealed class FrozenCommandsTests
         }
         catch (OperationRejectedException refusal)
         {
-            return $"rejected: {refusal.Message}";
+            // Only the code and its arguments are frozen. The bytes before them are not UTF-8, and become bars.
+            return "rejected: " + Encoding.UTF8.GetString(BuiltInError.Of(refusal)!.Bytes).Replace('\uFFFD', '|');
         }
     }
 

@@ -99,7 +99,7 @@ public sealed class ReceiptTests
             "have not signed these changes",
             WithEpochs(latest, [certificates[0] with { Changes = hostile.Changes }])
         );
-        AssertRefused("certificates of epochs are malformed", WithEpochs(latest, [null!]));
+        AssertRefused("epoch certificates are malformed", WithEpochs(latest, [null!]));
 
         static Receipt WithEpochs(Receipt receipt, EpochCertificate[] epochs) =>
             With(receipt, receipt.Checkpoint with { Epochs = epochs });
@@ -132,7 +132,7 @@ public sealed class ReceiptTests
     {
         var (twin, strangers) = (Found(ledgerMiB: 65), Found("wxyz"));
 
-        AssertRefused("It is from the log", _ledger.ReceiptOf(twin, 5));
+        AssertRefused("The receipt is from the log", _ledger.ReceiptOf(twin, 5));
         AssertRefused("signature of replica 0 is not valid", Renamed(twin));
         AssertRefused("Only 0 members", Renamed(strangers));
 

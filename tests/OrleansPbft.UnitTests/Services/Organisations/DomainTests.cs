@@ -25,7 +25,7 @@ public sealed class DomainTests
     [InlineData("ada", "teller", "only names that end with @north")]
     [InlineData("ada@rival@north", "teller", "one @")]
     [InlineData("ada@North", "teller", "small letters")]
-    [InlineData("@north", "teller", "A name has")]
+    [InlineData("@north", "teller", "A name must consist of")]
     [InlineData("ada@north", "minter", "only these roles: judge, teller")]
     public void A_refusal_says_what_the_authority_may_grant(string name, string role, string reason) =>
         AssertRefused(reason, "north", GrainCall.SetRoles(IdOf("ada@north"), name, [role]));
@@ -80,7 +80,10 @@ public sealed class DomainTests
 
         AssertRefused("the role judge", "ada@north", seize);
         AssertRefused("the role judge", "ada@north", seize with { User = user });
-        Assert.Equal(["teller"], _cluster.Directory.Readmit(new(IdOf("ada@north"), user), listed: null)?.User?.Roles);
+        Assert.Equal(
+            ["teller"],
+            _cluster.Directory.Readmit(new(TestMembers.Key("ada@north").ClientId, user), listed: null)?.User?.Roles
+        );
     }
 
     [Fact]

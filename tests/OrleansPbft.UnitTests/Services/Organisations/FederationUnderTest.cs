@@ -55,10 +55,13 @@ internal sealed class FederationUnderTest
             ListedClients = Configuration.Clients,
             Members = new([.. Founders], founding.Membership.Replicas) { Clients = [.. founding.MemberClients] },
         };
-        Directory.Import(new(IdOf(ImportedName), ImportedName, []), defaultDomain: "north");
+        Directory.Import(new(TestMembers.Key(ImportedName).ClientId, ImportedName, []), defaultDomain: "north");
         // This entry has a role that no quorum has approved for its domain.
         Directory.Import(
-            new(IdOf("web@rival"), "web@rival", ["judge", "teller"]) { Users = new("rival", ["judge", "teller"]) },
+            new(TestMembers.Key("web@rival").ClientId, "web@rival", ["judge", "teller"])
+            {
+                Users = new("rival", ["judge", "teller"]),
+            },
             defaultDomain: null
         );
         IReplicatedService[] application = [Grains, new KeyValueStore()];

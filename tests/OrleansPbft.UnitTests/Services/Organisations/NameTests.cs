@@ -81,9 +81,13 @@ public sealed class NameTests
     {
         var call = GrainCall.WhoAmI with { User = new($"{local}@rival", []) };
 
-        AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, []));
-        AssertRefused("A name has", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, [], movesUser: true));
-        AssertRefused("A user's name has", "web@rival", call);
+        AssertRefused("A name must consist of", "rival", GrainCall.SetRoles(IdOf("new"), call.User.Name, []));
+        AssertRefused(
+            "A name must consist of",
+            "rival",
+            GrainCall.SetRoles(IdOf("new"), call.User.Name, [], movesUser: true)
+        );
+        AssertRefused("A user's name must", "web@rival", call);
         _cluster.Directory.ImportUser(call.User.Name);
         AssertDone(_cluster.Submit("web@rival", GrainCall.Service, call.Encode(), isOrdered: false));
     }
@@ -103,7 +107,7 @@ public sealed class NameTests
     public void Only_a_move_gives_a_key_a_name_in_the_form_of_a_user_and_an_import_keeps_it(string part, int repeats)
     {
         var name = $"{string.Concat(Enumerable.Repeat(part, repeats))}@north";
-        AssertRefused("A name has", "north", SetRoles("first", name));
+        AssertRefused("A name must consist of", "north", SetRoles("first", name));
 
         _cluster.Call("north", SetRoles("first", name, movesUser: true));
         _cluster.Call("north", GrainCall.RemoveRoles(IdOf("first")));
@@ -129,7 +133,7 @@ public sealed class NameTests
     public void A_move_shows_to_each_key_of_the_user_and_in_the_history_and_shuts_the_server_out()
     {
         _cluster.Call(Web, ForCarol(nameof(IWallet.Withdraw)));
-        var queued = new StoredCaller(IdOf(Web), new(Carol, []));
+        var queued = new StoredCaller(TestMembers.Key(Web).ClientId, new(Carol, []));
         Assert.NotNull(_cluster.Directory.Readmit(queued, listed: null));
 
         _cluster.Call("north", SetRoles("first", Carol, movesUser: true));

@@ -41,7 +41,7 @@ public sealed class CallRelayTests : IDisposable
             receipts.Select(static receipt => receipt.Checkpoint.Note.Size).Distinct()
         );
         // Each signature of the four checkpoints may need a verification and the import of its key.
-        Assert.InRange(Security.SignatureVerifier.DoneByThisThread - before, 0, 4 * 2 * trusted.Cluster.Quorum);
+        Assert.InRange(Security.SignatureVerifier.DoneByThisThread - before, 0, 4 * 2 * trusted.Size.Quorum);
     }
 
     [Fact]
@@ -126,18 +126,16 @@ public sealed class CallRelayTests : IDisposable
         var before = _relay.Cluster.LastEntry;
         for (var second = 0; second < 60; second++)
         {
-            Assert.Equal(SignedCallOutcome.Returned, await OutcomeAsync());
+            Assert.Equal(SignedCallStatus.Returned, await OutcomeAsync());
             _relay.Cluster.Wait(TimeSpan.FromSeconds(1));
         }
 
         // The pauses last 1, 2, 4, 8 and 16 seconds.
         Assert.Equal(before + TokenBackoff.FreeSubmissions + 5, _relay.Cluster.LastEntry);
-        Assert.Equal(SignedCallOutcome.Expired, await OutcomeAsync());
+        Assert.Equal(SignedCallStatus.Expired, await OutcomeAsync());
 
-        async Task<SignedCallOutcome> OutcomeAsync() =>
-            Receipt
-                .Verify(await relay.SendAsync(token, 0, Cancelled), new(_relay.File))
-                .Entry.Call!.SignedCall!.Outcome;
+        async Task<SignedCallStatus> OutcomeAsync() =>
+            Receipt.Verify(await relay.SendAsync(token, 0, Cancelled), new(_relay.File)).Entry.Call!.SignedCall!.Status;
     }
 
     private static async Task AssertRefusedAsync(string code, CallRelay relay, string token) =>

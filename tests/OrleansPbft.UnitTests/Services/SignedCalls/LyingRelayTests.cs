@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using System.Text;
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Simulator.Grains;
@@ -27,7 +26,7 @@ public sealed class LyingRelayTests : IDisposable
     {
         var token = await AssertUnknownAsync(sent => Forgeries.Receipts[lie](_relay, sent));
 
-        Assert.Equal(JsonValueKind.Null, (await ResendAsync(token)).ValueKind);
+        await ResendAsync(token);
         Assert.Equal(100, _relay.Cents);
         Assert.False(_relay.Cluster.Grains.Values.Contains($"Wallet/{Web}"));
     }
@@ -141,7 +140,7 @@ public sealed class LyingRelayTests : IDisposable
         _relay.Cluster.Call("north", GrainCall.SetRoles($"{_relay.User.CreateConsent(Zoe)}", Zoe, ["teller"]));
         _relay.AssertRefused("not enrolled", token);
         _relay.Cluster.Call("north", GrainCall.RemoveRoles(IdOf(Web)));
-        _relay.AssertRefused("may relay no calls", token);
+        _relay.AssertRefused("may not relay calls", token);
     }
 
     [Fact]
@@ -274,7 +273,7 @@ public sealed class LyingRelayTests : IDisposable
         return unknown.Token!;
     }
 
-    private Task<JsonElement> ResendAsync(string token, string server = Web)
+    private Task ResendAsync(string token, string server = Web)
     {
         _relay.Behaviour = sent => _relay.Prove(sent, server);
         return _relay.User.ResendAsync(token, Cancelled);

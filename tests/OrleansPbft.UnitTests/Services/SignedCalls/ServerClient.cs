@@ -6,7 +6,7 @@ namespace OrleansPbft.Services.Tests.SignedCalls;
 
 /// <summary>The client of the user's web server. It answers at once, except that receipts wait for a task.</summary>
 internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string serviceName = GrainCall.Service)
-    : IPbftClient
+    : IFakeClient
 {
     public TaskCompletionSource ReceiptAsked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -15,12 +15,12 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
 
     public IPbftClient For(string service) => new ServerClient(relay, maySign, service);
 
-    public Task<BundleOutcome> SubmitAsync(
+    public Task<BundleAnswer> SubmitAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: true);
 
-    public Task<BundleOutcome> QueryAsync(
+    public Task<BundleAnswer> QueryAsync(
         IReadOnlyList<ReadOnlyMemory<byte>> operations,
         CancellationToken cancellationToken
     ) => Answer(operations, isOrdered: false);
@@ -33,11 +33,11 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
             return relay.Cluster.ReceiptOf(Web, ledgerIndex, relay.File);
     }
 
-    private Task<BundleOutcome> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
+    private Task<BundleAnswer> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
     {
         lock (relay.Gate)
             return Task.FromResult(
-                new BundleOutcome(
+                new BundleAnswer(
                     [
                         .. operations.Select(operation =>
                             relay.Cluster.Submit(Web, serviceName, operation.ToArray(), isOrdered)

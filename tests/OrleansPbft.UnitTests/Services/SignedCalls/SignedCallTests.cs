@@ -27,7 +27,7 @@ public sealed class SignedCallTests : IDisposable
 
         var proven = Receipt.Verify($"{proof}", new(_relay.File));
         Assert.Equal(
-            new($"{_relay.User.Id}", Zoe) { Relay = IdOf(Web), RelayName = Web },
+            new(_relay.User.Id, Zoe) { Relay = TestMembers.Key(Web).ClientId, RelayName = Web },
             proven.History!.Entries.Single().Caller
         );
         Assert.Contains($"signed by {Zoe} ({_relay.User.Id}), relayed by {Web}", $"{proven}", StringComparison.Ordinal);
@@ -112,7 +112,7 @@ public sealed class SignedCallTests : IDisposable
     {
         var random = new Random(1);
         List<string> tokens = [];
-        Dictionary<string, (SignedCallOutcome Kind, string Result)> outcomes = [];
+        Dictionary<string, (SignedCallStatus Kind, string Result)> outcomes = [];
         for (var step = 0; step < 120; step++)
         {
             _relay.Cluster.Wait(
@@ -134,7 +134,7 @@ public sealed class SignedCallTests : IDisposable
         }
 
         Assert.Equal(
-            Enum.GetValues<SignedCallOutcome>(),
+            Enum.GetValues<SignedCallStatus>(),
             outcomes.Values.Select(static outcome => outcome.Kind).Distinct().Order()
         );
     }

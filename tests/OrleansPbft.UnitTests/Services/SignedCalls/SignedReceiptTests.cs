@@ -30,16 +30,16 @@ public sealed class SignedReceiptTests : IDisposable
     }
 
     [Theory]
-    [InlineData("Deposit", "new", 60, SignedCallOutcome.Returned, ExecutionStatus.Done)]
-    [InlineData("Seize", "new", 60, SignedCallOutcome.Failed, ExecutionStatus.Rejected)]
-    [InlineData("Deposit", "new", 0, SignedCallOutcome.Expired, ExecutionStatus.Rejected)]
-    [InlineData("Withdraw", "spent", 60, SignedCallOutcome.Conflict, ExecutionStatus.Rejected)]
+    [InlineData("Deposit", "new", 60, SignedCallStatus.Returned, ExecutionStatus.Done)]
+    [InlineData("Seize", "new", 60, SignedCallStatus.Failed, ExecutionStatus.Rejected)]
+    [InlineData("Deposit", "new", 0, SignedCallStatus.Expired, ExecutionStatus.Rejected)]
+    [InlineData("Withdraw", "spent", 60, SignedCallStatus.Conflict, ExecutionStatus.Rejected)]
     [InlineData("Deposit", "new", 3600, null, ExecutionStatus.Rejected)]
     public void Only_a_call_that_has_returned_has_the_status_Done(
         string method,
         string id,
         int seconds,
-        SignedCallOutcome? outcome,
+        SignedCallStatus? outcome,
         ExecutionStatus status
     )
     {
@@ -47,7 +47,7 @@ public sealed class SignedReceiptTests : IDisposable
 
         var call = Verify(_relay.Sign(WalletCall(Zoe, method), id, seconds: seconds)).Entry.Call!;
 
-        Assert.Equal((outcome, status), (call.SignedCall?.Outcome, call.Result.Status));
+        Assert.Equal((outcome, status), (call.SignedCall?.Status, call.Result.Status));
     }
 
     [Theory]

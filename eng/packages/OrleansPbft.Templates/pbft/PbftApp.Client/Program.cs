@@ -30,7 +30,7 @@ Console.WriteLine($"\nThe receipt payment.tlog-proof proves this:\n{receipt.Veri
 async Task<PbftClient> EnrollAsync(string keyFile, string name, params string[] roles)
 {
     using var key = KeyFile.LoadOrCreate(keyFile);
-    await authority.EnrollAsync(KeyConsent.Create(key, name), name, roles);
+    await authority.EnrollClientAsync(KeyConsent.Create(key, name), name, roles);
     return await ConnectAsync(keyFile);
 }
 
@@ -39,5 +39,5 @@ Task<PbftClient> ConnectAsync(string keyFile) =>
     PbftClient.ConnectAsync(
         settings["Pbft:Client:Folder"] is { } folder
             ? new() { Folder = folder, KeyFile = keyFile }
-            : new() { Endpoint = settings["Pbft:Client:Endpoint"], KeyFile = keyFile }
+            : new() { Endpoints = [new(settings["Pbft:Client:Endpoint"]!)], KeyFile = keyFile }
     );

@@ -1,12 +1,19 @@
 using OrleansPbft;
 
-// Whoever has the role authority's key gives names such as alice@bank. For a local cluster it is made here.
-// The ledger retains the last 256 MiB of calls, and gives receipts for them.
-// The members of a cluster (--config) have agreed on both instead: see cluster-defaults.json.
-if (!args.Contains("--config"))
+// The host finds the replicated grains by itself. The defaults apply only to a local cluster, because the members of
+// a federation (--config) have agreed on their options: see cluster-defaults.json.
+return PbftHost.Run(args, localDefaults: options =>
 {
+    // Whoever has the role authority's key assigns names such as alice@bank.
     using var key = KeyFile.LoadOrCreate("authority.pem");
-    args = [$"--Pbft:RoleAuthority=domain=bank keys={key.ClientId} roles=teller", "--Pbft:LedgerMiB=256", .. args];
-}
-
-return PbftHost.Run(args); // it finds the replicated grains by itself
+    options.RoleAuthorities =
+    [
+        new()
+        {
+            Domain = "bank",
+            Keys = [key.ClientId],
+            Roles = ["teller"],
+        },
+    ];
+    options.LedgerMiB = 256; // the ledger retains the newest calls, and issues receipts for them
+});

@@ -84,7 +84,7 @@ internal sealed class FakeNode(SignedReplicas replicas, ClientAccess? access = n
         var request = input.Request.Id;
 
         var place = _executed.GetOrAdd(request, _ => Interlocked.Increment(ref _sequence));
-        for (var i = 0; i < replicas.Cluster.Cluster.Replicas; i++)
+        for (var i = 0; i < replicas.Cluster.Size.Replicas; i++)
         {
             if (only is not null && only != i)
                 continue;

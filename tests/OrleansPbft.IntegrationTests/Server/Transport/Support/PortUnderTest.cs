@@ -41,7 +41,7 @@ internal sealed class PortUnderTest : IAsyncDisposable
         new(
             new()
             {
-                Endpoint = Endpoint.AbsoluteUri,
+                Endpoints = [new(Endpoint.AbsoluteUri)],
                 Transport = new() { MaxSilence = TimeSpan.FromHours(1) },
             }
         );

@@ -1,3 +1,4 @@
+using System.Net.Http.Json;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Security;
@@ -5,13 +6,16 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>Builds with different prices for grain code run in one cluster (docs/reference/compatibility.md#prices).</summary>
+/// <summary>
+/// A release may correct what runs before ordering (docs/reference/compatibility.md#before-ordering). The two builds here
+/// differ in an error text, in the deltas of their outcomes, and in their prices.
+/// </summary>
 /// <remarks>
 /// Each build weaves the grains itself, and executes the other's journal when it starts. So the test also fails if a
 /// price reaches the program's digest, or what replicas apply after ordering.
 /// </remarks>
 [Collection(nameof(NextReleaseTests))]
-public sealed class PriceChangeTests : IDisposable
+public sealed class PatchReleaseTests : IDisposable
 {
     private const string Source = """
         using OrleansPbft;
@@ -26,10 +30,12 @@ public sealed class PriceChangeTests : IDisposable
         public sealed class Counter : ReplicatedGrain, ICounter
         {
             private int _count;
+            private string _padding = ""; // makes the row long enough for the builds' deltas to differ
 
             public Task<int> Increment(int searches)
             {
                 _count++;
+                _padding = new string('p', 100);
                 var text = new string('a', 40_000);
                 for (var i = 0; i < searches; i++)
                     _ = text.IndexOf('b');
@@ -43,11 +49,19 @@ public sealed class PriceChangeTests : IDisposable
     private const int Borderline = 700;
     private const int Endless = int.MaxValue;
 
+    private const string NewAdvice = "Split the work.";
+
     /// <summary>More affordable calls than either build runs in one request.</summary>
     private const int Calls = 16;
 
-    private static readonly (string File, string Old, string New)[] LowerPrices =
+    private static readonly (string File, string Old, string New)[] Corrections =
     [
+        (
+            "ReplicatedGrains/GrainMeter.cs",
+            "{GrainPrices.MaxSteps} steps, so it was stopped.",
+            $"{{GrainPrices.MaxSteps}} steps, so it was stopped. {NewAdvice}"
+        ),
+        ("Core/Endorsement/ValueDelta.cs", " MinMatch = 16;", " MinMatch = 200;"),
         Change("ElementsPerStep", 4, 8),
         Change("BytesPerChar", 4, 2),
         Change("BytesPerStep", 64, 128),
@@ -58,23 +72,25 @@ public sealed class PriceChangeTests : IDisposable
     ];
 
     private readonly DirectoryInfo _builds = Directory.CreateTempSubdirectory("orleanspbft-prices-");
+    private volatile string _lastRefusal = "";
     private int _count; // the increments that have succeeded
 
     public void Dispose() => _builds.Delete(recursive: true);
 
     [Fact]
-    public void The_patch_with_lower_prices_still_applies_to_the_source() => PatchedSource.AssertApplies(LowerPrices);
+    public void The_corrections_still_apply_to_the_source() => PatchedSource.AssertApplies(Corrections);
 
     [Fact]
     [Trait("Category", "Nightly")]
-    public async Task Builds_with_different_prices_replace_each_other_under_load()
+    public async Task Builds_that_differ_before_ordering_replace_each_other_under_load()
     {
         var patched = _builds.CreateSubdirectory("source").FullName;
-        PatchedSource.Write(patched, LowerPrices);
+        PatchedSource.Write(patched, Corrections);
         var cheaper = await SiloBuild.BuildAsync(_builds, "cheaper", Source, "1.0.0", patched);
         var current = await SiloBuild.BuildAsync(_builds, "current", Source, "1.0.0");
         await using var federation = await Federation.CreateAsync(
             ["--service", "Grains", "--option", "LedgerMiB=16", .. Federation.SmallWindow],
+            settings: ["--Pbft:FaultInjection:Enabled=true"],
             program: current
         );
         await federation.StartAllAsync();
@@ -92,7 +108,55 @@ public sealed class PriceChangeTests : IDisposable
         Assert.True(between.AffordsBorderline);
         Assert.False(after.AffordsBorderline);
         Assert.True(between.CallsInRequest > Math.Max(before.CallsInRequest, after.CallsInRequest));
+        Assert.Equal([false, true, false], [before.HasNewAdvice, between.HasNewAdvice, after.HasNewAdvice]);
         await federation.SettledAsync();
+
+        await ReplaceBesideLiarAsync();
+        await federation.SettledAsync();
+
+        // While a correct replica restarts, the other two and the liar make no quorum. So only safety is required.
+        async Task ReplaceBesideLiarAsync()
+        {
+            using var liar = await federation.ApiOfAsync(3);
+            var fault = new Uri("/v1/replicas/3/fault", UriKind.Relative);
+            using var set = await liar.PostAsJsonAsync(fault, new { mode = "lie" });
+            set.EnsureSuccessStatusCode();
+            federation.Program = cheaper;
+            var replacing = RestartAsync(0, 1, 2);
+            List<int> counts = [];
+            var unknown = 0;
+            while (!replacing.IsCompleted)
+            {
+                try
+                {
+                    if (await TryIncrementAsync(client, Affordable) is { } count)
+                        counts.Add(count);
+                }
+                catch (PbftException failure)
+                {
+                    unknown += failure.MayHaveExecuted ? 1 : 0; // any other failure must have changed nothing
+                }
+            }
+
+            await replacing;
+            Assert.True((await liar.GetFromJsonAsync<JsonElement>(fault)).GetProperty("acts").GetInt64() > 0);
+            using var healed = await liar.DeleteAsync(fault);
+            healed.EnsureSuccessStatusCode();
+            counts.Add((await TryIncrementAsync(client, 0))!.Value);
+            Assert.True(counts.Count > 1, "No call succeeded beside the liar.");
+            Assert.Equal(counts.Distinct().Order(), counts);
+            Assert.True(counts[0] > _count);
+            Assert.InRange(counts[^1], _count + counts.Count, _count + counts.Count + unknown);
+        }
+
+        async Task RestartAsync(params int[] members)
+        {
+            foreach (var member in members)
+            {
+                await StopAsync(member);
+                await StartAsync(member);
+            }
+        }
 
         async Task<Round> ReplaceAsync(string program, params int[] members)
         {
@@ -135,7 +199,7 @@ public sealed class PriceChangeTests : IDisposable
         new("Counter", "main", "Increment", [JsonSerializer.SerializeToElement(searches)]);
 
     /// <summary>Returns the new count, or null if the call has exceeded its steps. Any other failure is thrown.</summary>
-    private static async Task<int?> TryIncrementAsync(PbftClient client, int searches)
+    private async Task<int?> TryIncrementAsync(PbftClient client, int searches)
     {
         try
         {
@@ -149,6 +213,7 @@ public sealed class PriceChangeTests : IDisposable
         catch (PbftOperationException refusal)
             when (refusal.Message.Contains("steps, so it was stopped", StringComparison.Ordinal))
         {
+            _lastRefusal = refusal.Message;
             return null;
         }
     }
@@ -181,8 +246,12 @@ public sealed class PriceChangeTests : IDisposable
         int[] counted = [.. counts.OfType<int>().Order()];
         Assert.Equal(Enumerable.Range(_count + 1, counted.Length), counted);
         _count += counted.Length;
-        return new(done, AffordsBorderline: counts[^2] is not null);
+        return new(
+            done,
+            AffordsBorderline: counts[^2] is not null,
+            _lastRefusal.Contains(NewAdvice, StringComparison.Ordinal)
+        );
     }
 
-    private sealed record Round(int CallsInRequest, bool AffordsBorderline);
+    private sealed record Round(int CallsInRequest, bool AffordsBorderline, bool HasNewAdvice);
 }

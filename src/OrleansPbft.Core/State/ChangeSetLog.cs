@@ -7,12 +7,12 @@ namespace OrleansPbft.Core;
 /// then fetch the changes instead of the whole state. Not thread-safe.
 /// </summary>
 /// <remarks>
-/// The change history takes at most a quarter of the state's size, and keeps nothing for longer than a day, by the
-/// checkpoints' timestamps. While a peer is catching up from it, the history may grow as large as the state. The
-/// history is not replicated, so it may differ between replicas.
+/// The log occupies at most a quarter of the state's size, and keeps nothing for longer than a day, by the checkpoints'
+/// timestamps. While a peer is catching up from it, the log may grow as large as the state. The log is not replicated,
+/// so it may differ between replicas.
 /// </remarks>
-/// <param name="minBytes">How many bytes the history may take, however small the state is.</param>
-internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
+/// <param name="minBytes">How many bytes the log may occupy, however small the state is.</param>
+internal sealed class ChangeSetLog(IStateStorage storage, long minBytes)
 {
     /// <summary>The key space that maps a checkpoint's sequence number to its header.</summary>
     public const byte HeaderSpace = 0xF2;
@@ -129,8 +129,8 @@ internal sealed class ChangeHistory(IStateStorage storage, long minBytes)
     }
 
     /// <summary>
-    /// Returns the writes that delete the whole history. Use it when the next checkpoint does not continue the kept
-    /// checkpoints.
+    /// Returns the writes that delete all retained change sets. Use it when the next checkpoint does not continue the
+    /// kept checkpoints.
     /// </summary>
     public WriteBatch[] Clear()
     {

@@ -1,0 +1,44 @@
+using System.Globalization;
+
+namespace OrleansPbft;
+
+/// <summary>
+/// The primary key of a replicated grain, for the methods that read a grain's data without calling the grain. A string,
+/// a <see cref="long"/> and a <see cref="Guid"/> convert implicitly.
+/// </summary>
+/// <remarks>
+/// A string may also be the text of another kind of key, as it appears in a page of keys. In that text, the extension
+/// of a compound key follows a plus sign: <c>42+savings</c>.
+/// </remarks>
+public readonly record struct GrainKey
+{
+    private readonly string? _text;
+
+    /// <summary>Creates a string key.</summary>
+    /// <exception cref="ArgumentNullException"><paramref name="key"/> is null.</exception>
+    public GrainKey(string key) => _text = key ?? throw new ArgumentNullException(nameof(key));
+
+    /// <summary>Creates an integer key, or with an extension a compound key.</summary>
+    public GrainKey(long key, string? extension = null)
+        : this(Join(key.ToString(CultureInfo.InvariantCulture), extension)) { }
+
+    /// <summary>Creates a Guid key, or with an extension a compound key.</summary>
+    public GrainKey(Guid key, string? extension = null)
+        : this(Join($"{key}", extension)) { }
+
+    internal string Text => _text ?? throw new InvalidOperationException("The default GrainKey identifies no grain.");
+
+    /// <inheritdoc cref="GrainKey(string)"/>
+    public static implicit operator GrainKey(string key) => new(key);
+
+    /// <summary>Creates an integer key.</summary>
+    public static implicit operator GrainKey(long key) => new(key);
+
+    /// <summary>Creates a Guid key.</summary>
+    public static implicit operator GrainKey(Guid key) => new(key);
+
+    /// <summary>Returns the key's text, as it appears in a page of keys.</summary>
+    public override string ToString() => _text ?? "";
+
+    private static string Join(string key, string? extension) => extension is null ? key : $"{key}+{extension}";
+}
