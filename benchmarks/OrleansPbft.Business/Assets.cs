@@ -55,7 +55,13 @@ internal static class AssetLoad
             var owner = Random.Shared.NextInt64(owners);
             var count =
                 workload.Kind == WorkloadKind.FindAssets
-                    ? (await client.FindKeysAsync<IAsset>(nameof(Asset.Owner), ValueRange.Of(owner), limit: PageSize))
+                    ? (
+                        await client.FindKeysAsync<IAsset>(
+                            new(nameof(Asset.Owner)),
+                            ValueRange.Of(owner),
+                            limit: PageSize
+                        )
+                    )
                         .Keys
                         .Count
                     : (await client.GetHistoryAsync<IAsset>($"{owner}", new() { Limit = PageSize })).Entries.Count;

@@ -107,7 +107,7 @@ internal sealed class PaymentLoad<TAccount>(Clients clients, int accounts) : Pay
             if (features.HasFlag(Features.Index))
             {
                 var balance = ValueRange.Of(account.Balance);
-                var found = await clients.First.FindKeysAsync<TAccount>(nameof(IndexedAccount.ByBalance), balance);
+                var found = await clients.First.FindKeysAsync<TAccount>(new(nameof(IndexedAccount.ByBalance)), balance);
                 Audit.Expect($"number of index entries of {key}", 1, found.Keys.Count(other => other == $"{key}"));
             }
         }

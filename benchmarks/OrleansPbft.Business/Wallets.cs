@@ -108,7 +108,7 @@ internal sealed class TransferLoad(PbftClient client, int count)
             var history = await client.GetHistoryAsync<IWallet>($"{key}", new() { Limit = 1 });
             Audit.Expect($"length of the history of {key}", wallet.Changes, history.Entries[0].Number);
             var found = await client.FindKeysAsync<IWallet>(
-                nameof(Wallet.Units),
+                new(nameof(Wallet.Units)),
                 ValueRange.Of(wallet.Units),
                 limit: 1000
             );

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Completions;
 using OrleansPbft.ClientConsole.Prompt;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,6 +1,7 @@
 using System.CommandLine;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Demos;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

@@ -1,5 +1,6 @@
 using System.CommandLine;
 using System.Text;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 

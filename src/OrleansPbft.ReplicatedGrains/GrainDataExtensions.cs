@@ -38,7 +38,7 @@ public static class GrainDataExtensions
     /// both, or on neither.
     /// </remarks>
     /// <param name="client">The client that signs the read.</param>
-    /// <param name="index">The name of the property, as in <c>nameof(Ticket.Owner)</c>.</param>
+    /// <param name="index">The index, as the grain's interface declares it.</param>
     /// <param name="range">The values to find. A string may be up to 256 characters long.</param>
     /// <param name="after"><see cref="IndexPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
@@ -48,10 +48,10 @@ public static class GrainDataExtensions
     /// <exception cref="UnauthorizedAccessException">The client may not query this range.</exception>
     /// <exception cref="PbftOperationException">There is no such index, or an argument does not fit it.</exception>
     /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
-    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="index"/> or <paramref name="range"/> is null.</exception>
     public static Task<IndexPage> FindKeysAsync<TGrain>(
         this IPbftClient client,
-        string index,
+        IndexName<TGrain> index,
         ValueRange range,
         string? after = null,
         int limit = 100,
@@ -59,10 +59,11 @@ public static class GrainDataExtensions
     )
         where TGrain : IReplicatedGrain
     {
+        ArgumentNullException.ThrowIfNull(index);
         ArgumentNullException.ThrowIfNull(range);
         return ReadAsync<IndexPage>(
             client,
-            GrainCall.FindKeys(NameOf<TGrain>(), index, range.Query, after, limit),
+            GrainCall.FindKeys(NameOf<TGrain>(), $"{index}", range.Query, after, limit),
             cancellationToken
         );
     }
@@ -83,17 +84,17 @@ public static class GrainDataExtensions
     /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
     public static Task<KeyPage> ListUnindexedKeysAsync<TGrain>(
         this IPbftClient client,
-        string index,
+        IndexName<TGrain> index,
         string? after = null,
         int limit = 100,
         CancellationToken cancellationToken = default
     )
-        where TGrain : IReplicatedGrain =>
-        ReadAsync<KeyPage>(
-            client,
-            GrainCall.ListUnindexedKeys(NameOf<TGrain>(), index, after, limit),
-            cancellationToken
-        );
+        where TGrain : IReplicatedGrain
+    {
+        ArgumentNullException.ThrowIfNull(index);
+        var call = GrainCall.ListUnindexedKeys(NameOf<TGrain>(), $"{index}", after, limit);
+        return ReadAsync<KeyPage>(client, call, cancellationToken);
+    }
 
     /// <summary>Reports a grain type's migration progress. Its class must allow <see cref="GrainData.Keys"/>.</summary>
     /// <param name="client">The client.</param>
@@ -146,7 +147,7 @@ public static class GrainDataExtensions
     /// <typeparam name="TEntry">The type of the elements; for a dictionary, a <see cref="KeyValuePair{TKey, TValue}"/>.</typeparam>
     /// <param name="client">The client that signs the read.</param>
     /// <param name="key">The grain's key.</param>
-    /// <param name="collection">The name in the collection's <c>[FromKeyedServices]</c>.</param>
+    /// <param name="collection">The collection, as the grain's interface declares it.</param>
     /// <param name="range">The keys to read; null for all. For a list or a queue, it can only choose the direction.</param>
     /// <param name="after"><see cref="EntryPage{TEntry}.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of entries, from 1 to 1,000.</param>
@@ -161,7 +162,7 @@ public static class GrainDataExtensions
     public static async Task<EntryPage<TEntry>> ReadEntriesAsync<TGrain, TEntry>(
         this IPbftClient client,
         GrainKey key,
-        string collection,
+        CollectionName<TGrain, TEntry> collection,
         ValueRange? range = null,
         string? after = null,
         int limit = 100,
@@ -169,10 +170,11 @@ public static class GrainDataExtensions
     )
         where TGrain : IReplicatedGrain
     {
+        ArgumentNullException.ThrowIfNull(collection);
         var call = GrainCall.ReadEntries(
             NameOf<TGrain>(),
             key.Text,
-            new(collection, range?.Query ?? RangeQuery.All, after, limit)
+            new($"{collection}", range?.Query ?? RangeQuery.All, after, limit)
         );
         return new(
             await ReadAsync<EntryPageDocument>(client, call, cancellationToken),

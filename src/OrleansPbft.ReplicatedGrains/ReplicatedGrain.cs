@@ -298,7 +298,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// The query sees all changes of this transaction, also those of this grain and of the grains that wait for it. No
     /// <see cref="AllowReadAttribute"/> applies, so check to whom you return the result.
     /// </remarks>
-    /// <param name="index">The name of the property.</param>
+    /// <param name="index">The index, as the grains' interface declares it.</param>
     /// <param name="range">The values to find. A string may be up to 256 characters long.</param>
     /// <param name="after"><see cref="IndexPage.Next"/> of the previous page; null for the first page.</param>
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
@@ -306,13 +306,19 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <returns>A page of keys.</returns>
     /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
     /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
-    /// <exception cref="ArgumentNullException"><paramref name="range"/> is null.</exception>
-    protected IndexPage FindKeys<TGrain>(string index, ValueRange range, string? after = null, int limit = 100)
+    /// <exception cref="ArgumentNullException"><paramref name="index"/> or <paramref name="range"/> is null.</exception>
+    protected IndexPage FindKeys<TGrain>(
+        IndexName<TGrain> index,
+        ValueRange range,
+        string? after = null,
+        int limit = 100
+    )
         where TGrain : IReplicatedGrain
     {
+        ArgumentNullException.ThrowIfNull(index);
         ArgumentNullException.ThrowIfNull(range);
         var grain = Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name);
-        return new IndexQuery(Transaction, grain, reader: null).Find(index, range.Query, after, limit);
+        return new IndexQuery(Transaction, grain, reader: null).Find($"{index}", range.Query, after, limit);
     }
 
     private sealed record ReminderHandle(string ReminderName) : IGrainReminder;

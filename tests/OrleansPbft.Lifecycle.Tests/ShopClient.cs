@@ -125,8 +125,8 @@ internal sealed class ShopClient : IWatcher, IAsyncDisposable
         var summary = (await contents)[^1];
         try
         {
-            var equal = await Session.FindKeysAsync<IShop>(nameof(Shop.Summary), ValueRange.Of(summary));
-            var all = await Session.FindKeysAsync<IShop>(nameof(Shop.Summary), ValueRange.All);
+            var equal = await Session.FindKeysAsync<IShop>(new(nameof(Shop.Summary)), ValueRange.Of(summary));
+            var all = await Session.FindKeysAsync<IShop>(new(nameof(Shop.Summary)), ValueRange.All);
             Assert.True(equal.Keys.Contains(shop), $"{Feature.Index}: '{summary}' does not find {shop}");
             return [summary, .. all.Keys.Where(key => key == shop).Select(static _ => "listed")];
         }

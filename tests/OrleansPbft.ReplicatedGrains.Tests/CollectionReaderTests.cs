@@ -117,7 +117,11 @@ public sealed class CollectionReaderTests
         Assert.Equal([new("dear")], (await ReadJournalAsync()).Entries);
 
         Task<EntryPage<Written>> ReadJournalAsync() =>
-            _grains.ReadEntriesAsync<IReadableJournaledGrain, Written>("d", "$events", cancellationToken: Cancelled);
+            _grains.ReadEntriesAsync<IReadableJournaledGrain, Written>(
+                "d",
+                new("$events"),
+                cancellationToken: Cancelled
+            );
     }
 
     [Theory]
@@ -136,7 +140,14 @@ public sealed class CollectionReaderTests
         await Own.Fill(Names);
 
         var failure = await Assert.ThrowsAnyAsync<PbftException>(() =>
-            _grains.ReadEntriesAsync<ICoinBox, int>(Owner, collection, ValueRange.Of("al"), after, limit, Cancelled)
+            _grains.ReadEntriesAsync<ICoinBox, int>(
+                Owner,
+                new(collection),
+                ValueRange.Of("al"),
+                after,
+                limit,
+                Cancelled
+            )
         );
 
         Assert.Contains(expected, failure.Message, StringComparison.Ordinal);
@@ -166,7 +177,7 @@ public sealed class CollectionReaderTests
             pages.Add(
                 await _grains.ReadEntriesAsync<ICoinBox, T>(
                     Owner,
-                    collection,
+                    new(collection),
                     range,
                     pages.LastOrDefault()?.Next,
                     limit,

@@ -115,7 +115,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
 
         var withoutLedger = new Testing.ReplicatedGrainTester(typeof(Deed));
         await using var app = CreateWebServer(services =>
-            services.AddSingleton<ICallRelay>(_ => new CallRelay(withoutLedger, default))
+            services.AddSingleton<ICallRelay>(_ => new CallRelay(withoutLedger))
         );
         app.MapPbftRelay("/");
         await app.StartAsync(Cancelled);

@@ -43,7 +43,7 @@ public sealed class UpcastTests
 
         var page = await grains.ReadEntriesAsync<IRoll, RollEvent>(
             "a",
-            "$events",
+            new("$events"),
             cancellationToken: TestContext.Current.CancellationToken
         );
 

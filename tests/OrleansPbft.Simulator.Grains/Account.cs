@@ -146,7 +146,7 @@ public sealed class Account(
                 break;
             case StepKind.FindAssets:
                 var colour = ValueRange.Of(Look.Colours[step.Target]);
-                Note(string.Join(' ', FindKeys<IAsset>(nameof(Asset.Colour), colour, limit: Asset.Count).Keys));
+                Note(string.Join(' ', FindKeys<IAsset>(new(nameof(Asset.Colour)), colour, limit: Asset.Count).Keys));
                 break;
         }
     }

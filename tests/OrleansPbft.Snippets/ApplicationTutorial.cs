@@ -105,8 +105,6 @@ namespace Snippets.ApplicationTutorial
             Console.WriteLine(receipt.Verify(members).Entry.Call?.SignedCall?.Status);
             await File.WriteAllTextAsync("gift.tlog-proof", receipt.ToString());
         }
-
-        public static Task Find(PbftClient client) => client.FindKeysAsync<ITicket>("Owner", ValueRange.Of("ada@hall"));
     }
 }
 

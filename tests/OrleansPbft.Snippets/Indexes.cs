@@ -8,6 +8,9 @@ public sealed record Facts(string Owner, string Colour, int Size);
 
 public interface IAsset : IReplicatedGrain, IGrainWithStringKey
 {
+    static IndexName<IAsset> ByOwner => new("Owner");
+    static IndexName<IAsset> ByLook => new("Look");
+
     [Authorize(Roles = "registrar")]
     Task Register(Facts facts);
 
@@ -35,14 +38,9 @@ public static class Usage
 {
     public static async Task Find(IPbftClient client)
     {
-        var page = await client.FindKeysAsync<IAsset>(nameof(Asset.Owner), ValueRange.Of("alice"), limit: 50);
+        var page = await client.FindKeysAsync(IAsset.ByOwner, ValueRange.Of("alice"), limit: 50);
         if (page.Next is not null)
-            page = await client.FindKeysAsync<IAsset>(
-                nameof(Asset.Owner),
-                ValueRange.Of("alice"),
-                after: page.Next,
-                limit: 50
-            );
+            page = await client.FindKeysAsync(IAsset.ByOwner, ValueRange.Of("alice"), after: page.Next, limit: 50);
     }
 }
 
@@ -55,7 +53,7 @@ public sealed class Dealer : ReplicatedGrain, IDealer
 {
     public async Task GiveSome(string colour, string to)
     {
-        foreach (var key in FindKeys<IAsset>(nameof(Asset.Look), ValueRange.Of(colour), limit: 100).Keys)
+        foreach (var key in FindKeys(IAsset.ByLook, ValueRange.Of(colour), limit: 100).Keys)
             await GrainFactory.GetGrain<IAsset>(key).Give(to);
     }
 }

@@ -10,6 +10,8 @@ public sealed record Order(string Item, long Cents);
 
 public interface IShop : IReplicatedGrain, IGrainWithStringKey
 {
+    static CollectionName<IShop, KeyValuePair<(string, long), Order>> Orders => new("orders");
+
     Task<long> Place(string customer, Order order);
 
     [ReadOnly]
@@ -47,9 +49,9 @@ public static class Usage
 
     public static async Task ReadFromOutside(IPbftClient client)
     {
-        var page = await client.ReadEntriesAsync<IShop, KeyValuePair<(string, long), Order>>(
+        var page = await client.ReadEntriesAsync(
             "main",
-            "orders",
+            IShop.Orders,
             ValueRange.Of("alice").Descending(),
             after: null,
             limit: 20

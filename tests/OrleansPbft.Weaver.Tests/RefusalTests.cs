@@ -465,6 +465,8 @@ public sealed class RefusalTests : IDisposable
                 public Task Call() => Task.CompletedTask;
             }
             public class Right : ReplicatedGrain, IRight { public Task Call() => Task.Delay(1); } // PBFT003
+            public interface INaming : IReplicatedGrain, IGrainWithStringKey { static IndexName<INaming> BySize => new("Sise"); }
+            public class Naming : ReplicatedGrain, INaming { [Indexed] int Size => 1; } // PBFT013
             public interface IHooked : IReplicatedGrain, IGrainWithStringKey;
             public interface IHiding : IReplicatedGrain, IGrainWithStringKey { Task Call(Profile profile); }
             public class Cache { [System.Runtime.Serialization.OnDeserialized] void Fill(System.Runtime.Serialization.StreamingContext context) { } }

@@ -7,6 +7,11 @@ namespace Consortium;
 /// <summary>A thing with one owner. A registrar of the owner's organisation may also give it away or delete it.</summary>
 public interface IAsset : IReplicatedGrain, IGrainWithStringKey
 {
+    static IndexName<IAsset> ById => new(nameof(Asset.Id));
+    static IndexName<IAsset> ByOwner => new(nameof(Asset.Owner));
+    static IndexName<IAsset> BySize => new(nameof(Asset.Size));
+    static IndexName<IAsset> ByColourAndValue => new(nameof(Asset.ColourAndValue));
+
     [Authorize(Roles = "registrar")]
     Task Create(Facts facts);
 

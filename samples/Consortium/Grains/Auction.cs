@@ -8,6 +8,8 @@ namespace Consortium;
 /// <summary>Sells an asset by sealed bids. No server learns a price before the bidding has closed.</summary>
 public interface IAuction : IReplicatedGrain, IGrainWithStringKey
 {
+    static IndexName<IAuction> ByOpeningTime => new(nameof(Auction.OpenedAt));
+
     /// <summary>Reserves the caller's asset. After a week, the bidding closes by itself.</summary>
     [Authorize]
     Task Open(IAsset asset);

@@ -38,30 +38,30 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
     {
         var (index, range) = field switch
         {
-            "owner" => (nameof(Asset.Owner), ValueRange.Of(value)),
-            "colour" => (nameof(Asset.ColourAndValue), ValueRange.Of(value)),
-            "size" => (nameof(Asset.Size), ValueRange.Of(int.Parse(value, CultureInfo.InvariantCulture))),
+            "owner" => (IAsset.ByOwner, ValueRange.Of(value)),
+            "colour" => (IAsset.ByColourAndValue, ValueRange.Of(value)),
+            "size" => (IAsset.BySize, ValueRange.Of(int.Parse(value, CultureInfo.InvariantCulture))),
             _ => throw new ArgumentException("Search by owner, colour or size."),
         };
-        return Load(FindKeys<IAsset>(index, range, after, limit));
+        return Load(FindKeys(index, range, after, limit));
     }
 
     public Task<AssetPage> Between(string from, string before, int limit, string? after)
     {
         var range = ValueRange.All.From(from);
-        return Load(FindKeys<IAsset>(nameof(Asset.Id), before == "" ? range : range.Before(before), after, limit));
+        return Load(FindKeys(IAsset.ById, before == "" ? range : range.Before(before), after, limit));
     }
 
     public async Task<Standing[]> LatestAuctions()
     {
-        var found = FindKeys<IAuction>(nameof(Auction.OpenedAt), ValueRange.All.Descending(), limit: 4);
+        var found = FindKeys(IAuction.ByOpeningTime, ValueRange.All.Descending(), limit: 4);
         var auctions = await Task.WhenAll(found.Keys.Select(id => GrainFactory.GetGrain<IAuction>(id).Show()));
         return [.. auctions.OfType<Standing>()];
     }
 
     public async Task<int> GiveAll(string colour, string to)
     {
-        var found = FindKeys<IAsset>(nameof(Asset.ColourAndValue), ValueRange.Of(colour));
+        var found = FindKeys(IAsset.ByColourAndValue, ValueRange.Of(colour));
         if (found.Unindexed > 0)
             throw new InvalidOperationException("The index lacks some assets. Give them one by one.");
         if (found.Next is not null)

@@ -20,7 +20,6 @@ public sealed class CallRelay : ICallRelay
     internal const int MaxCallsOfSigner = 16;
 
     private readonly IPbftClient _grains;
-    private readonly ClientId _id;
     private readonly ReceiptBatcher _receipts;
     private readonly GenerationalMap<ClientId, bool> _isAdmitted = new(capacity: 65_536);
     private readonly TokenBackoff _backoff;
@@ -34,18 +33,18 @@ public sealed class CallRelay : ICallRelay
     /// <exception cref="NotSupportedException">The cluster keeps no ledger.</exception>
     /// <exception cref="ArgumentException">The client is null, or the cluster has no replicated grains.</exception>
     public CallRelay(IPbftClient client)
-        : this(client ?? throw new ArgumentNullException(nameof(client)), client.Id) { }
+        : this(client, TimeProvider.System) { }
 
-    internal CallRelay(IPbftClient client, ClientId id, TimeProvider? time = null)
+    internal CallRelay(IPbftClient client, TimeProvider time)
     {
+        ArgumentNullException.ThrowIfNull(client);
         _grains = client.For(GrainCall.Service);
-        _id = id;
         _receipts = new(client);
-        _backoff = new(time ?? TimeProvider.System);
+        _backoff = new(time);
     }
 
     /// <inheritdoc/>
-    public Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) => Task.FromResult(_id);
+    public Task<ClientId> GetIdAsync(CancellationToken cancellationToken = default) => Task.FromResult(_grains.Id);
 
     /// <inheritdoc/>
     public async Task<string> SendAsync(string token, long knownEpoch, CancellationToken cancellationToken = default)

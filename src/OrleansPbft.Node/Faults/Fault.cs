@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Node;
 
@@ -108,32 +109,8 @@ internal sealed record Fault
 
     private static string DescribeUnknown(string name)
     {
-        var nearest = name.Length == 0 ? null : Names.MinBy(known => Distance(known, name));
-        var suggestion =
-            nearest is not null && Distance(nearest, name) <= 1 + (nearest.Length / 3)
-                ? $" Did you mean {nearest}?"
-                : "";
+        var suggestion = Spelling.Nearest(name, Names) is { } nearest ? $" Did you mean {nearest}?" : "";
         return $"'{name}' is not a fault mode.{suggestion} The modes are {string.Join(", ", Forms)}.";
-    }
-
-    /// <summary>The Levenshtein distance, ignoring case.</summary>
-    private static int Distance(string known, string written)
-    {
-        if (written.Length > 2 * known.Length)
-            return written.Length; // no near match; this bounds the work for long input
-        var row = Enumerable.Range(0, known.Length + 1).ToArray();
-        foreach (var letter in written)
-        {
-            var diagonal = row[0]++;
-            for (var k = 1; k < row.Length; k++)
-            {
-                var changed = diagonal + (char.ToLowerInvariant(letter) == known[k - 1] ? 0 : 1);
-                diagonal = row[k];
-                row[k] = Math.Min(changed, Math.Min(row[k], row[k - 1]) + 1);
-            }
-        }
-
-        return row[^1];
     }
 
     [SuppressMessage(

@@ -140,6 +140,7 @@ internal static class GrainClassCheck
             .. AccessRule.FindProblems(grain.Type),
             .. grain.Migrations.Select(static migration => migration.FindProblem()),
             .. grain.Upcasters.Problems,
+            .. IDeclaredName.FindProblems(grain),
             .. grain.Indexes.Select(static index => index.FindProblem() is { } problem ? $"{index} {problem}" : null),
             grain.OwnersGetter is { } getter && new GetterCode(grain, getter).Problem is { } unstored
                 ? $"{grain.Name}.Owners {unstored}"

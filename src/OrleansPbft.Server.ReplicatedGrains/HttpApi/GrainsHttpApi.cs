@@ -52,7 +52,7 @@ internal static class GrainsHttpApi
             .ProducesProblem(StatusCodes.Status404NotFound)
             .WithSummary("Ends this silo's quarantines of a method, such as Account.Deposit. The status lists them.");
         RelayApi
-            .Map(api, RelayPath, () => new CallRelay(clients.Application.Client, clients.ApplicationKey.ClientId))
+            .Map(api, RelayPath, () => new CallRelay(clients.Application.Client))
             .AllowApplication()
             .WithMetadata(OperationLimiter.Marker)
             .AddEndpointFilter(GrainsApi.RequireGrainsAsync)

@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using System.Globalization;
 using System.Reflection;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -121,11 +122,12 @@ internal static class StrictConfiguration
 
     private static string Suggest(object target, string key)
     {
-        var near = KeysOf(target)
-            .FirstOrDefault(name =>
-                name.StartsWith(key, StringComparison.OrdinalIgnoreCase)
-                || key.StartsWith(name, StringComparison.OrdinalIgnoreCase)
-            );
+        var near = Spelling.Nearest(key, KeysOf(target))
+            ?? KeysOf(target)
+                .FirstOrDefault(name =>
+                    name.StartsWith(key, StringComparison.OrdinalIgnoreCase)
+                    || key.StartsWith(name, StringComparison.OrdinalIgnoreCase)
+                );
         return near is null ? "Remove it, or look up its name in 'pbft docs options'." : $"Did you mean {near}?";
     }
 }

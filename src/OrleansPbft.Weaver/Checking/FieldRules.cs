@@ -193,11 +193,11 @@ internal sealed class FieldRules(TypeHierarchy types)
             return assumed.Count > 0; // the enclosing type has checked its type arguments
         if (!type.IsArray && type.Resolve()?.Module.IsTrusted() == true)
             return true;
-        if (
-            type.IsArray
-            || type.Resolve() is not { } definition
-            || !type.TypeArguments().All(argument => IsImmutable(argument, assumed))
-        )
+        if (type.IsArray || type.Resolve() is not { } definition)
+            return false;
+        if (definition.Module.Assembly.Name.Name == RuntimeLibrary.Name) // these hold no values of their type arguments
+            return AllowList.IsImmutable(ListedMembers.TypeOf(definition)) || definition.IsEnum;
+        if (!type.TypeArguments().All(argument => IsImmutable(argument, assumed)))
             return false;
         if (definition.IsEnum || definition.IsTrusted() || assumed.Contains(definition))
             return true;

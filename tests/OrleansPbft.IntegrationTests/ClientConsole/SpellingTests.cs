@@ -1,3 +1,5 @@
+using OrleansPbft.Services;
+
 namespace OrleansPbft.ClientConsole.Tests;
 
 public sealed class SpellingTests

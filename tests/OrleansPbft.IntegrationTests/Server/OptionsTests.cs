@@ -211,6 +211,9 @@ public sealed class OptionsTests
                     ["Pbft:Telemetry:SampleRatio"] = "1.5",
                     ["Pbft:Protocol:MaxBatchSize"] = "1",
                     ["Pbft:Cluster"] = "7",
+                    ["Pbft:RoleAuthorities:0:Domain"] = "bank",
+                    ["Pbft:allowedRemovals"] = "*",
+                    ["Pbft:Pipelnie"] = "1",
                 }
             )
         );
@@ -232,6 +235,9 @@ public sealed class OptionsTests
             "Telemetry:SampleRatio (1.5) must be 0 to 1.",
             "Pbft:Protocol is not a setting.",
             "Pbft:Cluster is not a setting.",
+            "Pbft:RoleAuthorities is not a setting. Did you mean RoleAuthority?",
+            "Pbft:allowedRemovals is not a setting. Did you mean AllowRemovals?",
+            "Pbft:Pipelnie is not a setting. Did you mean Pipeline?",
         ];
         Assert.Equal(expected.Length, refusal.Failures.Count());
         Assert.All(expected, problem =>
@@ -294,7 +300,6 @@ public sealed class OptionsTests
     [InlineData("ClientPort:MaxRejects", "Pbft:ClientPort")]
     [InlineData("Links:MaxSilence", "Pbft:Links:MaxSilence")]
     [InlineData("Http:Sessions", "Pbft:Http:Sessions")]
-    [InlineData("Pipelnie", "Pbft:Pipelnie")]
     public async Task A_silo_with_an_unknown_setting_does_not_start_and_says_what_to_do(string key, string named)
     {
         using StringWriter output = new(),

@@ -203,6 +203,7 @@ public sealed class HistoryStorageTests
     [InlineData("]],[],", "]],[null],", "lists of changes and events")]
     [InlineData("\"json\":[1", "\"json\":[-1", "valid time")]
     [InlineData("\"Raise\"", "null", "method")]
+    [InlineData("\",1,0,\"Raise\"", "0\",1,0,\"Raise\"", "cluster id")]
     [InlineData("[2,0,0,", "[2,0,", "[last, erased, expired, period]")]
     [InlineData("\"grain\":\"Gauge\"", "\"grain\":7", "cannot be read")]
     public void An_import_refuses_a_damaged_history(string sound, string damaged, string reason)

@@ -31,7 +31,7 @@ internal static class AssetTester
         string index = "Owner",
         string? after = null,
         int limit = 100
-    ) => client.FindKeysAsync<IAsset>(index, range, after, limit, Cancelled);
+    ) => client.FindKeysAsync<IAsset>(new(index), range, after, limit, Cancelled);
 
     /// <summary>Reads all pages, of two keys each.</summary>
     public static async Task<string> FindAsync(this IPbftClient client, ValueRange range, string index = "Owner")

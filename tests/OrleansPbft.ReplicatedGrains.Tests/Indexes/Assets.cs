@@ -88,7 +88,7 @@ public abstract class AssetBase : ReplicatedGrain, IAsset
 
     protected IAsset Asset(string key) => GrainFactory.GetGrain<IAsset>(key);
 
-    private IReadOnlyList<string> KeysOf(string owner) => FindKeys<IAsset>("Owner", ValueRange.Of(owner)).Keys;
+    private IReadOnlyList<string> KeysOf(string owner) => FindKeys<IAsset>(new("Owner"), ValueRange.Of(owner)).Keys;
 }
 
 public sealed class PlainAsset : AssetBase;
@@ -258,5 +258,5 @@ public sealed class Basket([FromKeyedServices("items")] IReplicatedList<string> 
         return Task.FromResult($"{Find(nameof(Label), ValueRange.All)} / {Find(nameof(Label), ValueRange.All)}");
     }
 
-    private string Find(string index, ValueRange range) => string.Join(' ', FindKeys<IBasket>(index, range).Keys);
+    private string Find(string index, ValueRange range) => string.Join(' ', FindKeys<IBasket>(new(index), range).Keys);
 }

@@ -140,7 +140,10 @@ public sealed class IndexFillTests
         tester = Start<FaultyAsset>(tester);
         Assert.Equal("0 1 4", await tester.FindAsync(Ann));
         Assert.Equal(new("Owner", IndexState.Ready, 5, 1), await tester.StatusAsync());
-        Assert.Equal(["3"], (await tester.ListUnindexedKeysAsync<IAsset>("Owner", cancellationToken: Cancelled)).Keys);
+        Assert.Equal(
+            ["3"],
+            (await tester.ListUnindexedKeysAsync<IAsset>(new("Owner"), cancellationToken: Cancelled)).Keys
+        );
     }
 
     [Fact]

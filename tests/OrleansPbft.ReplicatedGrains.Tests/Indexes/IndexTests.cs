@@ -88,7 +88,7 @@ public sealed class IndexTests
             await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _tester.PageAsync(range));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _tester.PageAsync(own, "Look"));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
-            _tester.ListUnindexedKeysAsync<IAsset>("Owner", cancellationToken: Cancelled)
+            _tester.ListUnindexedKeysAsync<IAsset>(new("Owner"), cancellationToken: Cancelled)
         );
     }
 

@@ -138,7 +138,13 @@ public sealed class CommonChangeTests
         Assert.Equal((false, 0), (status.IsScanning, status.Failed));
         foreach (var (key, surname) in new[] { ("ada", "Lovelace"), ("alan", "Turing") })
         {
-            var found = await tester.FindKeysAsync<IAthlete>("Surname", ValueRange.Of(surname), null, 10, Cancelled);
+            var found = await tester.FindKeysAsync<IAthlete>(
+                new("Surname"),
+                ValueRange.Of(surname),
+                null,
+                10,
+                Cancelled
+            );
             var first = await tester.WatchAsync<IAthlete>(key, cancellationToken: Cancelled).FirstAsync(Cancelled);
             Assert.Equal([key], found.Keys);
             Assert.True(first.TryGet<Enrolled>(out var enrolled));

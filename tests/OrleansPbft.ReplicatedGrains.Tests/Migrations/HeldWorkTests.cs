@@ -351,7 +351,7 @@ public sealed class HeldWorkTests
         public override Task Take(string text)
         {
             if (text == $"grant-{Key}")
-                FindKeys<IGate>(nameof(Length), ValueRange.Of(1));
+                FindKeys<IGate>(new(nameof(Length)), ValueRange.Of(1));
             return base.Take(text);
         }
     }

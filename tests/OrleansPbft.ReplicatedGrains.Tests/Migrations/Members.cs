@@ -275,7 +275,7 @@ internal static class Members
         protected override string Text => $"{_namesakes}";
 
         [Migration(1)]
-        private void Count() => _namesakes = FindKeys<IClubMember>(nameof(Surname), ValueRange.All).Keys.Count;
+        private void Count() => _namesakes = FindKeys<IClubMember>(new(nameof(Surname)), ValueRange.All).Keys.Count;
     }
 
     public sealed class Bulky : Member

@@ -373,7 +373,7 @@ public sealed class MigrationTests
         tester.GetMigrationStatusAsync<IClubMember>(cancellationToken: Cancelled);
 
     private static Task<IndexPage> FindAsync(ReplicatedGrainTester tester, string surname) =>
-        tester.FindKeysAsync<IClubMember>("Surname", ValueRange.Of(surname), after: null, limit: 1000, Cancelled);
+        tester.FindKeysAsync<IClubMember>(new("Surname"), ValueRange.Of(surname), after: null, limit: 1000, Cancelled);
 
     internal static async Task<ReplicatedGrainTester> StoreAsync(params string[] names)
     {

@@ -134,7 +134,7 @@ public sealed class OwnerTests
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => FindAsync(ValueRange.All.StartingWith("@north")));
 
         Task<IndexPage> FindAsync(ValueRange range) =>
-            _tester.FindKeysAsync<IDeal>("First", range, cancellationToken: Cancelled);
+            _tester.FindKeysAsync<IDeal>(new("First"), range, cancellationToken: Cancelled);
     }
 
     [Fact]

@@ -49,7 +49,7 @@ internal abstract class VersionClient
             cluster.GetGrainFactory().GetGrain<TGrain>(key);
 
         public override Task<IndexPage> FindAsync(IPbftClient cluster, string index, ValueRange range) =>
-            cluster.FindKeysAsync<TGrain>(index, range);
+            cluster.FindKeysAsync<TGrain>(new(index), range);
 
         public override Task<GrainHistoryPage> GetHistoryAsync(IPbftClient cluster, string key) =>
             cluster.GetHistoryAsync<TGrain>(key, new() { OldestFirst = true, Limit = HistoryQuery.MaxLimit });

@@ -117,7 +117,7 @@ internal sealed record WorkVersion(int Seed, int Number)
                         _log += "(" + text + " " + how + ")";
                         {{(
                 Index > 0
-                    ? "if (text.EndsWith(\".query\", StringComparison.Ordinal)) FindKeys<IReceiver>(\"Length\", ValueRange.Of(1));"
+                    ? "if (text.EndsWith(\".query\", StringComparison.Ordinal)) FindKeys<IReceiver>(new(\"Length\"), ValueRange.Of(1));"
                     : ""
             )}}
                         if (text.EndsWith(".call", StringComparison.Ordinal) && Key != "{{Fragile}}")

@@ -232,6 +232,8 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             || entry.Events.Any(static published => published?.Name is null)
         )
             return "it needs a valid time, and lists of changes and events.";
+        if (!ClusterId.TryParse(entry.Cluster, out _))
+            return "it needs a cluster id of 32 hexadecimal digits.";
         HistoryJson.Decode(HistoryJson.Encode(new GrainHistoryPage("", "", [entry.ToDocument(1, HistoryParts.All)])));
         return entry.Split().Skip(1).Any() ? "it is too large. Divide it into several entries." : null;
     }

@@ -70,7 +70,9 @@ internal sealed record StoredEntry(
         new(
             number,
             new Instant(Time).ToDateTimeOffset(),
-            ClusterId.TryParse(Cluster, out var cluster) ? cluster : default,
+            ClusterId.TryParse(Cluster, out var cluster)
+                ? cluster
+                : throw new InvalidDataException($"The history entry {number} has no valid cluster id."),
             new(Sequence),
             Operation,
             Method,

@@ -8,7 +8,8 @@ namespace OrleansPbft;
 /// fails, the call fails. After an upgrade that adds the index or changes the getter's code, the index is filled in the
 /// background (see <c>pbft docs indexes</c>).</para>
 /// <para>A client may query the index if it may read the keys and the states of all grains of the class, or if an
-/// <see cref="AllowReadAttribute"/> on the property allows it.</para>
+/// <see cref="AllowReadAttribute"/> on the property allows it. Queries identify the index by an
+/// <see cref="IndexName{TGrain}"/>.</para>
 /// </remarks>
 /// <example>
 /// <code>

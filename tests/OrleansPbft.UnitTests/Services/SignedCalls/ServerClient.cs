@@ -10,8 +10,9 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
 {
     public TaskCompletionSource ReceiptAsked { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    public static CallRelay RelayOf(RelayUnderTest relay, Task maySign) =>
-        new(new ServerClient(relay, maySign), TestMembers.Key(Web).ClientId, relay);
+    public static CallRelay RelayOf(RelayUnderTest relay, Task maySign) => new(new ServerClient(relay, maySign), relay);
+
+    public ClientId Id => TestMembers.Key(Web).ClientId;
 
     public IPbftClient For(string service) => new ServerClient(relay, maySign, service);
 

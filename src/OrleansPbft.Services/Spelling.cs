@@ -1,4 +1,4 @@
-namespace OrleansPbft.ClientConsole;
+namespace OrleansPbft.Services;
 
 /// <summary>Suggests corrections for misspelt words.</summary>
 internal static class Spelling
