@@ -8,7 +8,8 @@ public static class PbftRelayExtensions
 {
     /// <summary>
     /// Serves a <see cref="CallRelay"/> for the <see cref="PbftClient"/> of <c>AddPbftClient</c>, or the
-    /// <see cref="ICallRelay"/> that the host has registered as a singleton. The host need not be a silo.
+    /// <see cref="ICallRelay"/> that the host has registered as a singleton. A silo without either relays with its
+    /// <see cref="IPbftClient"/>. The host need not be a silo.
     /// </summary>
     /// <param name="endpoints">The application.</param>
     /// <param name="pattern">The relay's path.</param>
@@ -30,14 +31,14 @@ public static class PbftRelayExtensions
         if (
             services.GetService<IServiceProviderIsService>() is { } registered
             && !registered.IsService(typeof(ICallRelay))
+            && !registered.IsService(typeof(PbftClient))
             && !registered.IsService(typeof(IPbftClient))
         )
             throw new InvalidOperationException("The relay needs a client. Call AddPbftClient on the host's services.");
-        return InputGuard.AddTo(
-            RelayApi.Map(endpoints, pattern, () =>
-                services.GetService<ICallRelay>() ?? new CallRelay(services.GetRequiredService<IPbftClient>())
-            )
-        );
+        return InputGuard.AddTo(RelayApi.Map(endpoints, pattern, () =>
+                // The class comes first, because a host may register the interface for each signed-in user.
+                services.GetService<ICallRelay>()
+                ?? new CallRelay(services.GetService<PbftClient>() ?? services.GetRequiredService<IPbftClient>())));
     }
 
     /// <summary>Serves the given relay. A host needs one for each domain or cluster whose users it serves.</summary>

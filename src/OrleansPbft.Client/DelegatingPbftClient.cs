@@ -4,6 +4,10 @@ namespace OrleansPbft;
 /// The base class of clients that wrap another client, for example to log or measure its calls. Everything that a
 /// derived class does not override is passed to the inner client, including receipts and notifications of events.
 /// </summary>
+/// <remarks>
+/// A wrapper cannot restrict access, because receipts and long polls go directly to the inner client. To act for a
+/// user, apply <c>ForUser</c> to the wrapper or to the inner client, and not to the target of an intercepted request.
+/// </remarks>
 /// <example>
 /// <code>
 /// public sealed class LoggingClient(IPbftClient inner, ILogger log) : DelegatingPbftClient(inner)
@@ -75,7 +79,7 @@ public abstract class DelegatingPbftClient : IPbftClient
         return target.SubmitAsync(operations, cancellationToken);
     }
 
-    /// <summary>Intercepts each read, except the background reads that deliver the calls of observers.</summary>
+    /// <summary>Intercepts each read, except the long polls for events and the reads that deliver the calls of observers.</summary>
     /// <inheritdoc cref="OnSubmitAsync"/>
     protected virtual Task<BundleAnswer> OnQueryAsync(
         IPbftClient target,

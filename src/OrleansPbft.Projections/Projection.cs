@@ -289,7 +289,8 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     }
 
     private IPbftClient FindHostClient() =>
-        _services.GetService<IPbftClient>()
+        _services.GetService<PbftClient>() // the interface may be registered for each signed-in user
+        ?? _services.GetService<IPbftClient>()
         ?? throw new InvalidOperationException(
             "The projection needs a client. Call AddPbftClient on the host's services, or set ProjectionBuilder.Client."
         );

@@ -17,7 +17,7 @@ namespace OrleansPbft;
 /// }
 /// </code>
 /// </example>
-public sealed class CollectionName<TGrain, TEntry> : IDeclaredName
+public sealed record CollectionName<TGrain, TEntry> : IDeclaredName
     where TGrain : IReplicatedGrain
 {
     private readonly string _name;
@@ -37,7 +37,8 @@ public sealed class CollectionName<TGrain, TEntry> : IDeclaredName
     string? IDeclaredName.FindProblem(GrainClass grain) =>
         Array.Find(grain.Facets, facet => facet.IsCollection && facet.Name == _name)?.Codec.Type switch
         {
-            null => $"names the collection '{_name}', but {grain.Type.Name} has no durable collection of that name.",
+            null =>
+                $"names the collection '{_name}', but the durable collections of {grain.Type.Name} are: {IDeclaredName.Join(grain.Facets.Where(static facet => facet.IsCollection).Select(static facet => facet.Name))}.",
             var entry when entry != typeof(TEntry) =>
                 $"has entries of the type {TypeNames.Describe(typeof(TEntry))}, but those of the collection '{_name}' are {TypeNames.Describe(entry)}.",
             _ => null,

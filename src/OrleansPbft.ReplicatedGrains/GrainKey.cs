@@ -1,4 +1,6 @@
 using System.Globalization;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace OrleansPbft;
 
@@ -8,8 +10,9 @@ namespace OrleansPbft;
 /// </summary>
 /// <remarks>
 /// A string may also be the text of another kind of key, as it appears in a page of keys. In that text, the extension
-/// of a compound key follows a plus sign: <c>42+savings</c>.
+/// of a compound key follows a plus sign: <c>42+savings</c>. In JSON, a key is a string with that text.
 /// </remarks>
+[JsonConverter(typeof(Converter))]
 public readonly record struct GrainKey
 {
     private readonly string? _text;
@@ -31,6 +34,9 @@ public readonly record struct GrainKey
     /// <inheritdoc cref="GrainKey(string)"/>
     public static implicit operator GrainKey(string key) => new(key);
 
+    /// <summary>Creates an optional string key, which is null if the string is null.</summary>
+    public static implicit operator GrainKey?(string? key) => key is null ? default(GrainKey?) : new GrainKey(key);
+
     /// <summary>Creates an integer key.</summary>
     public static implicit operator GrainKey(long key) => new(key);
 
@@ -41,4 +47,13 @@ public readonly record struct GrainKey
     public override string ToString() => _text ?? "";
 
     private static string Join(string key, string? extension) => extension is null ? key : $"{key}+{extension}";
+
+    internal sealed class Converter : JsonConverter<GrainKey>
+    {
+        public override GrainKey Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
+            new(reader.GetString() ?? throw new JsonException());
+
+        public override void Write(Utf8JsonWriter writer, GrainKey value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(value.Text);
+    }
 }

@@ -16,7 +16,7 @@ namespace OrleansPbft;
 /// }
 /// </code>
 /// </example>
-public sealed class IndexName<TGrain> : IDeclaredName
+public sealed record IndexName<TGrain> : IDeclaredName
     where TGrain : IReplicatedGrain
 {
     private readonly string _name;
@@ -36,5 +36,5 @@ public sealed class IndexName<TGrain> : IDeclaredName
     string? IDeclaredName.FindProblem(GrainClass grain) =>
         Array.Exists(grain.Indexes, index => index.Name == _name)
             ? null
-            : $"names the index {_name}, but {grain.Type.Name} has no [Indexed] property of that name.";
+            : $"names the index '{_name}', but the [Indexed] properties of {grain.Type.Name} are: {IDeclaredName.Join(grain.Indexes.Select(static index => index.Name))}.";
 }

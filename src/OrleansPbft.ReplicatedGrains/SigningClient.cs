@@ -88,7 +88,7 @@ public sealed class SigningClient : IPbftClient
     /// </summary>
     /// <param name="token">The <see cref="PbftOutcomeUnknownException.Token"/>. It may name another relay of the domain.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
-    /// <typeparam name="TGrain">The interface of the called grain.</typeparam>
+    /// <typeparam name="TGrain">The called grain's interface, whose assembly supplies the result's derived types.</typeparam>
     /// <typeparam name="TResult">The type that the grain's method returns.</typeparam>
     /// <returns>What the method has returned.</returns>
     /// <exception cref="PbftResultUnreadableException">The result does not fit <typeparamref name="TResult"/>.</exception>

@@ -18,6 +18,7 @@ public sealed class DeclaredNameTests
         var read = await tester.ReadEntriesAsync("a", IHamper.Goods, cancellationToken: Cancelled);
         Assert.Equal(["a"], found.Keys);
         Assert.Equal([new("tea", 3)], read.Entries);
+        Assert.Equal(new("goods"), IHamper.Goods);
     }
 
     [Fact]
@@ -27,14 +28,17 @@ public sealed class DeclaredNameTests
 
         Assert.Equal(
             [
-                "IMislabelledHamper.ByColour names the index Colour, but MislabelledHamper has no [Indexed] property of that name.",
+                "IMislabelledHamper.ByColour names the index 'Colour', but the [Indexed] properties of MislabelledHamper are: none.",
                 "IMislabelledHamper.Empty cannot be read. The value cannot be an empty string. (Parameter 'name')",
                 "IMislabelledHamper.Missing is null.",
                 "IMislabelledHamper.Numbers has entries of the type Int32, but those of the collection 'goods' are String.",
-                "IMislabelledHamper.Wares names the collection 'wares', but MislabelledHamper has no durable collection of that name.",
+                "IMislabelledHamper.OfAnotherGrain is a name for IHamper, which MislabelledHamper does not implement.",
+                "IMislabelledHamper.Wares names the collection 'wares', but the durable collections of MislabelledHamper are: goods.",
             ],
             problems
-                .Select(static found => found.Problem.Replace(" Correct this declaration, or remove it.", ""))
+                .Select(static found =>
+                    found.Problem.Replace(" Correct that declaration in IMislabelledHamper, or remove it.", "")
+                )
                 .Order(StringComparer.Ordinal)
         );
     }

@@ -147,7 +147,7 @@ public sealed class EventTests
 
     private async Task<List<GrainEvent>> TakeAsync(int count, string? key = null, EventPosition? after = null) =>
         await _grains
-            .WatchAsync<IEventGrain>(key is null ? (GrainKey?)null : key, after, Cancelled)
+            .WatchAsync<IEventGrain>(key, after, Cancelled)
             .Take(count)
             .ToListAsync(Cancelled)
             .AsTask()

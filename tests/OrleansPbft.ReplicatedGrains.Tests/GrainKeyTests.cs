@@ -1,3 +1,4 @@
+using System.Text.Json;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -24,6 +25,29 @@ public sealed class GrainKeyTests
         Assert.True(await _tester.ExistsAsync<ICompoundBell>(new GrainKey(7, "a+b"), Cancelled));
         var listed = await _tester.ListKeysAsync<IGuidBell>(cancellationToken: Cancelled);
         Assert.Equal(new GrainKey(Id), new GrainKey(Assert.Single(listed.Keys)));
+    }
+
+    [Fact]
+    public void A_key_is_its_text_in_JSON_and_a_null_string_is_no_key()
+    {
+        string? none = null;
+        GrainKey?[] keys = [new GrainKey(7, "savings"), none];
+
+        var json = JsonSerializer.Serialize(keys);
+
+        Assert.Equal("""["7\u002Bsavings",null]""", json);
+        Assert.Equal(keys, JsonSerializer.Deserialize<GrainKey?[]>(json));
+    }
+
+    [Fact]
+    public void A_sequence_number_can_be_a_key_in_JSON()
+    {
+        Dictionary<SequenceNumber, GrainKey> seen = new() { [new(7)] = "ada" };
+
+        var json = JsonSerializer.Serialize(seen);
+
+        Assert.Equal("""{"7":"ada"}""", json);
+        Assert.Equal(seen, JsonSerializer.Deserialize<Dictionary<SequenceNumber, GrainKey>>(json));
     }
 
     [Fact]

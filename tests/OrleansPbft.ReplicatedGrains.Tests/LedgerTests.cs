@@ -97,7 +97,11 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
     [Fact]
     public async Task A_web_server_that_is_only_a_client_relays_signed_calls()
     {
-        await using var app = CreateWebServer(services => services.AddSingleton<IPbftClient>(fixture.Web));
+        await using var app = CreateWebServer(services =>
+            services
+                .AddSingleton(fixture.Web)
+                .AddScoped<IPbftClient>(static _ => throw new InvalidOperationException("Nobody has signed in."))
+        );
         app.MapPbftRelay("/relay");
         await app.StartAsync(Cancelled);
 

@@ -25,7 +25,7 @@ namespace OrleansPbft;
 public sealed class LedgerClient
 {
     internal const string NoLedger =
-        "This cluster keeps no ledger, so it issues no receipts. Found a cluster with the option LedgerMiB (see 'pbft docs receipts').";
+        "This cluster keeps no ledger, so it issues no receipts. Set the option LedgerMiB when you create a cluster (see 'pbft docs receipts').";
 
     private const int EntriesInRead = 64;
 
@@ -41,9 +41,9 @@ public sealed class LedgerClient
         {
             _client = client.For(ILedger.ServiceName);
         }
-        catch (ArgumentException missing)
+        catch (ArgumentException) // its advice is about services that can be chosen by name
         {
-            throw new NotSupportedException(NoLedger, missing);
+            throw new NotSupportedException(NoLedger);
         }
     }
 

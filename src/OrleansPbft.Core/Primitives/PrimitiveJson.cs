@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using System.Text.Json.Serialization.Metadata;
 
 namespace OrleansPbft.Core;
 
@@ -27,7 +28,7 @@ internal sealed class ClientIdJson() : IdJson<ClientId>(static value => new(valu
 
 internal sealed class ClusterIdJson() : IdJson<ClusterId>(static value => new(value));
 
-/// <summary>Writes a <see cref="SequenceNumber"/> as a JSON number.</summary>
+/// <summary>Writes a <see cref="SequenceNumber"/> as a JSON number, or as the key of a dictionary.</summary>
 internal sealed class SequenceNumberJson : JsonConverter<SequenceNumber>
 {
     public override SequenceNumber Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
@@ -35,4 +36,16 @@ internal sealed class SequenceNumberJson : JsonConverter<SequenceNumber>
 
     public override void Write(Utf8JsonWriter writer, SequenceNumber value, JsonSerializerOptions options) =>
         writer.WriteNumberValue(value.Value);
+
+    public override SequenceNumber ReadAsPropertyName(
+        ref Utf8JsonReader reader,
+        Type typeToConvert,
+        JsonSerializerOptions options
+    ) => new(JsonMetadataServices.Int64Converter.ReadAsPropertyName(ref reader, typeof(long), options));
+
+    public override void WriteAsPropertyName(
+        Utf8JsonWriter writer,
+        SequenceNumber value,
+        JsonSerializerOptions options
+    ) => JsonMetadataServices.Int64Converter.WriteAsPropertyName(writer, value.Value, options);
 }

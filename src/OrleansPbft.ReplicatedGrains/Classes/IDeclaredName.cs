@@ -8,15 +8,20 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </summary>
 internal interface IDeclaredName
 {
-    /// <summary>Checks the names that the interfaces of a class declare for it, as static properties or fields.</summary>
+    /// <summary>Checks the names that the interfaces of a class declare, as static properties or fields.</summary>
     static IEnumerable<string> FindProblems(GrainClass grain) =>
         from contract in GrainInterface.AllOf(grain.Type)
         from member in contract.GetMembers(BindingFlags.Public | BindingFlags.Static)
         let type = (member as PropertyInfo)?.PropertyType ?? (member as FieldInfo)?.FieldType
-        where typeof(IDeclaredName).IsAssignableFrom(type) && grain.Type.IsAssignableTo(type.GenericTypeArguments[0])
-        let problem = FindProblem(member, grain)
+        where typeof(IDeclaredName).IsAssignableFrom(type)
+        let named = type.GenericTypeArguments[0]
+        let problem = grain.Type.IsAssignableTo(named)
+            ? FindProblem(member, grain)
+            : $"is a name for {named.Name}, which {grain.Type.Name} does not implement."
         where problem is not null
-        select $"{contract.Name}.{member.Name} {problem} Correct this declaration, or remove it.";
+        select $"{contract.Name}.{member.Name} {problem} Correct that declaration in {contract.Name}, or remove it.";
+
+    static string Join(IEnumerable<string> names) => string.Join(", ", names.DefaultIfEmpty("none"));
 
     /// <summary>Returns the rest of a sentence that says why the name does not fit the class; null if it does.</summary>
     string? FindProblem(GrainClass grain);

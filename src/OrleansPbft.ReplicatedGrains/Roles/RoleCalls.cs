@@ -127,7 +127,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             throw new UnauthorizedAccessException($"This authority may {right} end with @{own.Name}.");
         if (roles.Except(own.Roles).Any())
             throw new UnauthorizedAccessException(
-                $"The domain {own.Name} has only these roles: {string.Join(", ", own.Roles.DefaultIfEmpty("none"))}. The members can add one with 'pbft members propose --role-authority'."
+                $"The domain {own.Name} has only these roles: {string.Join(", ", own.Roles.DefaultIfEmpty("none"))}. The members can add one with 'pbft members propose --role-authority'. A local cluster cannot change its roles."
             );
     }
 
@@ -167,7 +167,7 @@ internal sealed class RoleCalls(GrainTransaction transaction)
             ? _authority.DomainOf(caller)
             : throw new UnauthorizedAccessException(
                 _authority.IsEmpty
-                    ? "This cluster was founded without a role authority, so nobody can have roles. Found one with Pbft:RoleAuthority, or with 'keys init --role-authority'."
+                    ? "This cluster was founded without a role authority, so nobody can have roles. Create a new cluster with Pbft:RoleAuthority, or with 'keys init --role-authority'."
                     : $"Only the role authority ({string.Join(", ", _authority)}) may change roles, and the client {transaction.Caller} is not that authority."
             );
 

@@ -99,7 +99,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
             throw new InvalidDataException(
-                $"The state takes {saved.Header.Bytes >> 20} MiB, so it could not grow. Found the cluster with a larger --option MaxStateMiB."
+                $"The state takes {saved.Header.Bytes >> 20} MiB, so it could not grow. Create the cluster with a larger --option MaxStateMiB."
             );
         var state = new StateBuffer(saved.Without()).TakeSnapshot(
             new(options.CheckpointInterval),

@@ -40,8 +40,9 @@ internal sealed class PbftOptionsValidator(AddedServices services, IServiceProvi
             !chosen.Contains(ILedger.ServiceName),
             $"No service may have the ledger's name, {ILedger.ServiceName}."
         );
-        problems.AddRange(RoleAuthorityOptions.FindProblems(options.RoleAuthorities));
-        if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
+        if (RoleAuthorityOptions.FindProblems(options.RoleAuthorities).ToArray() is [_, ..] typed)
+            problems.AddRange(typed);
+        else if (!RoleAuthorityList.TryParse(options.RoleAuthority, out _, out var wrongId))
             problems.Add(RoleAuthorityOptions.Malformed + wrongId);
         Require(
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),

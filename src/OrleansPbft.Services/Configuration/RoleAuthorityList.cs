@@ -19,7 +19,7 @@ internal sealed class RoleAuthorityList : IEnumerable<ClientId>
     public const string Example = "\"domain=bank keys=ID roles=teller,auditor\"";
 
     public const string FederationRule =
-        $"In a federation, each role authority needs a domain, or one key could act for every organisation. Found it with --role-authority {Example}.";
+        $"In a federation, each role authority needs a domain, or one key could act for every organisation. Create the federation with --role-authority {Example}.";
 
     private const StringSplitOptions Words = StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries;
 

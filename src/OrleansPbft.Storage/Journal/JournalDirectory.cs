@@ -271,7 +271,7 @@ internal sealed class JournalDirectory : IDisposable
         if (first.Cluster != _cluster)
         {
             throw new JournalMismatchException(
-                $"The journal in {_storage.Name} belongs to cluster {first.Cluster}, but this is cluster {_cluster}. Use the keys, replicas and service that it was created with. "
+                $"The journal in {_storage.Name} belongs to cluster {first.Cluster}, but this is cluster {_cluster}. Use the keys, replicas and service that it was created with, and do not change LedgerMiB from or to 0. "
                     + "A new cluster needs another directory. Nothing was changed."
             );
         }

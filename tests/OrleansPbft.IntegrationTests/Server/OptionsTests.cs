@@ -99,7 +99,7 @@ public sealed class OptionsTests
             return host.Services.GetRequiredService<IOptions<PbftOptions>>().Value;
         });
 
-        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains(problem, Assert.Single(refusal.Failures), StringComparison.Ordinal);
     }
 
     [Fact]
