@@ -25,7 +25,8 @@ public sealed class ProjectionBuilder
     public TimeSpan MaxLag { get; set; } = TimeSpan.FromMinutes(1);
 
     /// <summary>
-    /// The options of a client that only this projection uses; null by default, for the host's <see cref="IPbftClient"/>.
+    /// The options of a client that only this projection uses; null by default, for the host's <see cref="PbftClient"/>,
+    /// or else its <see cref="IPbftClient"/>.
     /// With its own key, a projection does not delay the application's calls. Its own client also reconnects if the
     /// silo serves a recovered cluster.
     /// </summary>

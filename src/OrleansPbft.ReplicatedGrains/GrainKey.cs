@@ -55,5 +55,17 @@ public readonly record struct GrainKey
 
         public override void Write(Utf8JsonWriter writer, GrainKey value, JsonSerializerOptions options) =>
             writer.WriteStringValue(value.Text);
+
+        public override GrainKey ReadAsPropertyName(
+            ref Utf8JsonReader reader,
+            Type typeToConvert,
+            JsonSerializerOptions options
+        ) => Read(ref reader, typeToConvert, options);
+
+        public override void WriteAsPropertyName(
+            Utf8JsonWriter writer,
+            GrainKey value,
+            JsonSerializerOptions options
+        ) => writer.WritePropertyName(value.Text);
     }
 }

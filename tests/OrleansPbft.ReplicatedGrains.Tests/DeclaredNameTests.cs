@@ -42,6 +42,10 @@ public sealed class DeclaredNameTests
                 .Order(StringComparer.Ordinal)
         );
     }
+
+    [Fact]
+    public void A_class_need_not_have_the_indexes_of_the_grain_type_whose_interface_it_extends() =>
+        Assert.Empty(GrainClassCheck.Run([typeof(Hamper), typeof(GiftHamper)], container: null).Problems);
 }
 
 public interface IHamper : IReplicatedGrain, IGrainWithStringKey
@@ -66,6 +70,13 @@ public sealed class Hamper([FromKeyedServices("goods")] IReplicatedDictionary<st
         goods[item] = count;
         return Task.FromResult(FindKeys(IHamper.BySize, ValueRange.Of(Size)).Keys.ToArray());
     }
+}
+
+public interface IGiftHamper : IHamper;
+
+public sealed class GiftHamper : ReplicatedGrain, IGiftHamper
+{
+    public Task<string[]> PackAndFind(string item, int count) => Task.FromResult<string[]>([]);
 }
 
 public interface IMislabelledHamper : IReplicatedGrain, IGrainWithStringKey

@@ -40,14 +40,14 @@ public sealed class GrainKeyTests
     }
 
     [Fact]
-    public void A_sequence_number_can_be_a_key_in_JSON()
+    public void A_sequence_number_and_a_grain_key_can_be_keys_in_JSON()
     {
-        Dictionary<SequenceNumber, GrainKey> seen = new() { [new(7)] = "ada" };
+        Dictionary<SequenceNumber, Dictionary<GrainKey, int>> seen = new() { [new(7)] = new() { ["ada"] = 1 } };
 
         var json = JsonSerializer.Serialize(seen);
 
-        Assert.Equal("""{"7":"ada"}""", json);
-        Assert.Equal(seen, JsonSerializer.Deserialize<Dictionary<SequenceNumber, GrainKey>>(json));
+        Assert.Equal("""{"7":{"ada":1}}""", json);
+        Assert.Equal(seen, JsonSerializer.Deserialize<Dictionary<SequenceNumber, Dictionary<GrainKey, int>>>(json));
     }
 
     [Fact]

@@ -15,9 +15,9 @@ internal interface IDeclaredName
         let type = (member as PropertyInfo)?.PropertyType ?? (member as FieldInfo)?.FieldType
         where typeof(IDeclaredName).IsAssignableFrom(type)
         let named = type.GenericTypeArguments[0]
-        let problem = grain.Type.IsAssignableTo(named)
-            ? FindProblem(member, grain)
-            : $"is a name for {named.Name}, which {grain.Type.Name} does not implement."
+        let problem = GrainInterface.LeavesOf(grain.Type).Contains(named) ? FindProblem(member, grain)
+        : grain.Type.IsAssignableTo(named) ? null // a query for a base interface may reach another class
+        : $"is a name for {named.Name}, which {grain.Type.Name} does not implement."
         where problem is not null
         select $"{contract.Name}.{member.Name} {problem} Correct that declaration in {contract.Name}, or remove it.";
 
