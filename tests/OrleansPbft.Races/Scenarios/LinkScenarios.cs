@@ -21,7 +21,7 @@ internal static class LinkScenarios
     private static readonly ClientPortOptions Options = new() { KeepAliveInterval = Timeout.InfiniteTimeSpan };
     private static readonly SignedReplicas Replicas = new();
     private static readonly ServiceProvider Services = new ServiceCollection().AddMetrics().BuildServiceProvider();
-    private static readonly ClientPortMetrics Metrics = new(Services.GetRequiredService<IMeterFactory>());
+    private static readonly ClientPortMetrics Metrics = new(new Meter(nameof(LinkScenarios)));
     private static readonly EnvelopeVerifier Verifier = new(Replicas.Cluster.Membership, Replicas.Options, new(new()));
     private static readonly Request Request = new ClientSigner(
         Replicas.Cluster.Membership.Id,
