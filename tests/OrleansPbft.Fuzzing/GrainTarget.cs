@@ -115,10 +115,12 @@ internal sealed class GrainTarget : ITarget
         var replica = new TestReplica(_classes);
         var first = """{"grain":"","key":"","call":"WhoAmI","args":[]}"""u8.ToArray();
         replica.Run(new(first, Client: 0, Microseconds: 0, Sequence: 0, Import: _schema));
-        Run(replica, first, sequence: 1); // a replica's first ordered call looks for outdated schemas
+        // A replica's first ordered call fits the state to the classes, and the second confirms that.
+        Run(replica, first, sequence: 1);
+        Run(replica, first, sequence: 2);
         var calls = Repair.Split(input, "\n"u8).Take(MaxCalls).Select(Expand).ToList();
         return new(calls.Sum(static call => call.Length), () =>
-            calls.Select((call, i) => Run(replica, call, i + 2)).Min()
+            calls.Select((call, i) => Run(replica, call, i + 3)).Min()
         );
     }
 
