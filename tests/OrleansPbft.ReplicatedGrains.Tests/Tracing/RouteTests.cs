@@ -80,6 +80,7 @@ public sealed class RouteTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task In_an_Orleans_cluster()
     {
         var (file, started) = (Found(), 0);
@@ -97,6 +98,7 @@ public sealed class RouteTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
     public async Task In_a_federation()
     {
         var file = Found();

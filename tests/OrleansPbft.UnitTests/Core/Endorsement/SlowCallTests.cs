@@ -49,10 +49,13 @@ public sealed class SlowCallTests(ITestOutputHelper output)
         RefusedBySome,
     }
 
-    public static TheoryData<Job> Jobs => [.. Enum.GetValues<Job>()];
+    public static IEnumerable<TheoryDataRow<Job, ulong>> Jobs =>
+        from job in Enum.GetValues<Job>()
+        from seed in Seeds
+        select new TheoryDataRow<Job, ulong>(job, seed).NightlyUnless(seed == Seeds[0]);
 
     [Theory, MemberData(nameof(Jobs))]
-    public void A_slow_call_delays_others_by_its_duration_and_at_most_two_seconds_more(Job job)
+    public void A_slow_call_delays_others_by_its_duration_and_at_most_two_seconds_more(Job job, ulong seed)
     {
         (CallTiming Timing, ReadOnlyMemory<byte> Operation)[] calls =
         [
@@ -65,15 +68,14 @@ public sealed class SlowCallTests(ITestOutputHelper output)
         var moments = job == Job.DraftAfterCheckpoint ? [Seconds(3.5), Seconds(4.5)] : Moments(until: 7);
 
         var runs = (
-            from seed in Seeds
             from call in calls
             from moment in moments
             let run = Run(seed, job, call.Timing, call.Operation, moment)
-            select (seed, call.Timing, moment, Excess: run.Delay - call.Timing.Duration, run.Causes)
+            select (call.Timing, moment, Excess: run.Delay - call.Timing.Duration, run.Causes)
         ).ToList();
 
         var worst = runs.MaxBy(static run => run.Excess);
-        output.WriteLine($"Seed {worst.seed}: {worst.Excess} more than {worst.Timing} at {worst.moment}.");
+        output.WriteLine($"{worst.Excess} more than {worst.Timing} at {worst.moment}.");
         Assert.InRange(worst.Excess, TimeSpan.Zero, Seconds(2));
 
         // A backup whose term has begun anew takes the primary's resignation for a shutdown.
