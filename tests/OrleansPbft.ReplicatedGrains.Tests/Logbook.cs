@@ -53,7 +53,6 @@ public sealed class Logbook(Func<long> machineClock) : ReplicatedGrain, ILogbook
 
     private readonly List<string> _lines = [];
 
-    [System.Diagnostics.CodeAnalysis.SuppressMessage("Style", "IDE0052", Justification = "The field is stored.")]
     private string _extra = "";
 
     public Task<int> Note(string line)

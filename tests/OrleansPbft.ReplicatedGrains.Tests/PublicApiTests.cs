@@ -54,7 +54,7 @@ public sealed class PublicApiTests
     /// <summary>A positional record freezes its constructor and its <c>Deconstruct</c>, so it can never gain a property.</summary>
     [Fact]
     public void No_public_type_is_a_positional_record() =>
-        Assert.Empty(StableTypes.Where(static type => type.GetMethod("Deconstruct") is not null));
+        Assert.DoesNotContain(StableTypes, static type => type.GetMethod("Deconstruct") is not null);
 
     [Fact]
     public void Only_this_library_can_implement_the_client_so_that_no_wrapper_loses_a_feature() =>

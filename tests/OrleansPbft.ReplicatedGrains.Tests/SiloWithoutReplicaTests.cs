@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using OrleansPbft.Frozen;
 using OrleansPbft.Gateway;
-using OrleansPbft.Server;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

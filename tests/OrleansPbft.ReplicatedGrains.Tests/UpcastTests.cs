@@ -187,6 +187,11 @@ public sealed class UpcastTests
     private sealed class Vague : RollGrain<Days, RollEvent>
     {
         [Upcast]
+        [System.Diagnostics.CodeAnalysis.SuppressMessage(
+            "Performance",
+            "CA1859",
+            Justification = "That is the mistake."
+        )]
         private static RollEvent Convert(Joined old) => old;
     }
 

@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;

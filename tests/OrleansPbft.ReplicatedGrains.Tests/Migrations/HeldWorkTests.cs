@@ -1,7 +1,6 @@
 using Orleans.Concurrency;
 using Orleans.Streams;
 using OrleansPbft.Client;
-using OrleansPbft.ReplicatedGrains.Tests.Indexes;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Migrations;

@@ -2,7 +2,6 @@ using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
-using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using static OrleansPbft.ReplicatedGrains.Tests.Migrations.Members;
 using static OrleansPbft.ReplicatedGrains.Tests.Migrations.MigrationTests;

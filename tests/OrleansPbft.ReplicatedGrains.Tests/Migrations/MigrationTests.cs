@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains.Tests.Indexes;
 using OrleansPbft.Server;
-using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using static OrleansPbft.ReplicatedGrains.Tests.Migrations.Members;
 

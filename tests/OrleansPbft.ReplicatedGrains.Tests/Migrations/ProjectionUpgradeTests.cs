@@ -1,7 +1,6 @@
 using System.ComponentModel.DataAnnotations.Schema;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using OrleansPbft.Client;
 using OrleansPbft.Projections;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;

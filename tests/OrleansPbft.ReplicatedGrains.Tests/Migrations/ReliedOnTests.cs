@@ -142,7 +142,7 @@ public sealed class ReliedOnTests
         public string Text { get; set; } = "";
     }
 
-    internal class Limits<T> : ReplicatedGrain<T>, ICustomer
+    internal sealed class Limits<T> : ReplicatedGrain<T>, ICustomer
         where T : class, IValue, new()
     {
         public Task Set(int value)

@@ -255,7 +255,7 @@ public sealed class RouteTests : IAsyncLifetime
             );
     }
 
-    private async Task CheckMalformedHeadersAsync(Uri silo)
+    private static async Task CheckMalformedHeadersAsync(Uri silo)
     {
         using var http = new HttpClient(new SocketsHttpHandler { ActivityHeadersPropagator = null });
         string[] headers = ["", "nonsense", "|root.1.", $"00-{new string('0', 32)}-{new string('0', 16)}-01"];

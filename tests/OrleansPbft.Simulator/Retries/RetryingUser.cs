@@ -2,7 +2,6 @@ using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
-using OrleansPbft.Security;
 using OrleansPbft.Simulator.Grains;
 
 namespace OrleansPbft.Simulator.Retries;

@@ -1,6 +1,5 @@
 using System.Text;
 using OrleansPbft.Core;
-using OrleansPbft.Security;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Client.Tests;
@@ -133,6 +132,7 @@ internal sealed class SharedKey(double delay = 1, double stall = 0, double flush
         }
     }
 
+    [System.Diagnostics.CodeAnalysis.SuppressMessage("Design", "CA1001", Justification = "The timer is virtual.")]
     private sealed class Dispatcher
     {
         private readonly SharedKey _key;

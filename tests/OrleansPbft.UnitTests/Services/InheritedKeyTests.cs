@@ -1,5 +1,4 @@
 using System.Buffers;
-using OrleansPbft.Core;
 using OrleansPbft.Services.Tests.Configuration;
 using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;

@@ -1,5 +1,4 @@
 using System.Text.RegularExpressions;
-using OrleansPbft.Core;
 
 namespace OrleansPbft.Values.Tests.Upgrades;
 

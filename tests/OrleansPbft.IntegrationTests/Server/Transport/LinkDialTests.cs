@@ -105,7 +105,7 @@ public sealed class LinkDialTests : IDisposable
         await dialed.AnswerAsync(head + new string('x', padding));
 
         await zero.Log.LineAsync(expected);
-        Assert.Equal(0, zero.Links.Linked.Count);
+        Assert.Empty(zero.Links.Linked);
     }
 
     [Fact]

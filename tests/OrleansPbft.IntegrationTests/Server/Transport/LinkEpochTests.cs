@@ -24,7 +24,7 @@ public sealed class LinkEpochTests : IDisposable
 
         Assert.Equal([1], (await one.NextAsync()).Envelope);
         await one.UntilAsync(static links => links.Linked.Count == 0);
-        Assert.Equal(0, zero.Links.Linked.Count);
+        Assert.Empty(zero.Links.Linked);
         Assert.Contains("is in epoch 1, but this silo is in epoch 0", one.Links.GetStatus()[0].Problem);
         Assert.False(one.TryNext(out _));
 

@@ -34,7 +34,7 @@ public sealed class ReplicaLinkTests : IDisposable
         }
 
         Assert.Equal(R1, (await zero.NextAsync()).From);
-        Assert.Equal(1, zero.Links.Linked.Count);
+        Assert.Single(zero.Links.Linked);
         var status = zero.Links.GetStatus().Single(static link => link.Peer == 1);
         Assert.Equal((true, null), (status.IsOpen, status.Problem));
         Assert.Throws<ArgumentException>(() => zero.Links.Send(R0, new byte[1]));

@@ -1,4 +1,3 @@
-using OrleansPbft.Simulator;
 using OrleansPbft.Simulator.Drafts;
 using OrleansPbft.Tests;
 

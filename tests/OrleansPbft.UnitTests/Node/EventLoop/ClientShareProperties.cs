@@ -1,4 +1,3 @@
-using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;

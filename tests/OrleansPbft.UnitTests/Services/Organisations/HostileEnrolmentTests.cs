@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services.Tests.SignedCalls;
 using OrleansPbft.Simulator.Grains;
 using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
