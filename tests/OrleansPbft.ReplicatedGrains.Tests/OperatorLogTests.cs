@@ -181,13 +181,13 @@ public sealed class OperatorLogTests : IDisposable
     [Fact]
     public async Task An_entry_names_the_user_but_no_token_and_no_control_character()
     {
-        var request = Request(Ada, $"GET /{Bob}?a={Uri.EscapeDataString(Ada)}&b={Application}&c=\e");
+        var request = Request(Ada, $"GET /{Bob}?a={Uri.EscapeDataString(Ada)}&b={Application}&raw={Ada}&c=\e");
         request.Request.Headers["Pbft-User"] = """{"name":"eve@bank"}""";
 
         await SendAsync(request);
 
         var line = Assert.Single(TakeLines());
-        Assert.Contains("GET /***?a=***&b=***&c=", line, StringComparison.Ordinal);
+        Assert.Contains("GET /***?a=***&b=***&raw=***&c=", line, StringComparison.Ordinal);
         Assert.EndsWith(""" for {"name":"eve@bank"}""", line, StringComparison.Ordinal);
         Assert.DoesNotContain('\e', line);
     }
