@@ -121,7 +121,10 @@ public sealed class StorageTests
     [Fact]
     public async Task An_epoch_raises_the_quota_while_the_state_is_full()
     {
-        await using var federation = await Federation.CreateAsync(["--option", "MaxStateMiB=1"], Federation.Quick);
+        await using var federation = await Federation.CreateAsync(
+            ["--option", "MaxStateMiB=1", "--option", "MaxMemberMiB=2"], // so that one client can fill the state
+            Federation.Quick
+        );
         await federation.StartAllAsync();
         await using var values = new Values(federation);
         await values.AddAsync(mebibytes: 1);

@@ -47,8 +47,10 @@ public sealed class SilosTests : IDisposable
         await using var cluster = await StartAsync();
         var counter = cluster.Client.GetGrain<ICounterGrain>("shared");
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => counter.WithCallId("a").Add(1));
+        // The refusal says nothing about an earlier attempt with this id.
+        var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => counter.WithCallId("a").Add(1));
 
+        var refusal = Assert.IsType<PbftOperationException>(unknown.InnerException);
         Assert.Contains("Add silo.AddPbftClient(...)", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, await counter.Add(1));
     }

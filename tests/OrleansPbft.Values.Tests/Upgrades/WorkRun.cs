@@ -72,7 +72,12 @@ internal sealed class WorkRun(WorkVersion[] versions, Assembly assembly, string 
             return;
         }
 
-        Model.Checked = [.. Model.Waiting];
+        // An upgrade that changes neither methods nor consents wakes nothing. The backoff then gives up held work.
+        if (
+            !next.Methods.ToHashSet().SetEquals(Cluster.Version.Methods)
+            || !removals.ToHashSet().SetEquals(Cluster.Removals)
+        )
+            Model.Checked = [.. Model.Waiting];
         foreach (var kind in Enum.GetValues<WorkKind>())
         {
             if (next.Has(Cluster.Version.MethodOf(kind)) && !_random.OneIn(4))
