@@ -1,6 +1,6 @@
-using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
+using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
@@ -21,13 +21,13 @@ public readonly record struct GrainKey
     /// <exception cref="ArgumentNullException"><paramref name="key"/> is null.</exception>
     public GrainKey(string key) => _text = key ?? throw new ArgumentNullException(nameof(key));
 
-    /// <summary>Creates an integer key, or with an extension a compound key.</summary>
+    /// <summary>Creates an integer key, or with an extension a compound key. A blank extension is ignored.</summary>
     public GrainKey(long key, string? extension = null)
-        : this(Join(key.ToString(CultureInfo.InvariantCulture), extension)) { }
+        : this(GrainInterface.FormatKey(key, extension)) { }
 
-    /// <summary>Creates a Guid key, or with an extension a compound key.</summary>
+    /// <summary>Creates a Guid key, or with an extension a compound key. A blank extension is ignored.</summary>
     public GrainKey(Guid key, string? extension = null)
-        : this(Join($"{key}", extension)) { }
+        : this(GrainInterface.FormatKey(key, extension)) { }
 
     internal string Text => _text ?? throw new InvalidOperationException("The default GrainKey identifies no grain.");
 
@@ -45,8 +45,6 @@ public readonly record struct GrainKey
 
     /// <summary>Returns the key's text, as it appears in a page of keys.</summary>
     public override string ToString() => _text ?? "";
-
-    private static string Join(string key, string? extension) => extension is null ? key : $"{key}+{extension}";
 
     internal sealed class Converter : JsonConverter<GrainKey>
     {

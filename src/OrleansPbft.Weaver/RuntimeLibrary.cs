@@ -22,6 +22,8 @@ internal sealed class RuntimeLibrary(References references)
         .Where(static method => method.IsPublic)
         .ToLookup(static method => method.Name, StringComparer.OrdinalIgnoreCase);
 
+    public static bool Is(ModuleDefinition module) => module.Assembly.Name.Name == Name;
+
     /// <summary>The overloads of a name, in the order of their declaration.</summary>
     public IEnumerable<MethodDefinition> Overloads(string name) => _methods[name];
 

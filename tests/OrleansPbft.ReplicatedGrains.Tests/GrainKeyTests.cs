@@ -28,6 +28,10 @@ public sealed class GrainKeyTests
     }
 
     [Fact]
+    public void A_blank_extension_is_ignored_as_in_Orleans() =>
+        Assert.Equal([new GrainKey(7), new GrainKey(Id)], [new GrainKey(7, ""), new GrainKey(Id, " ")]);
+
+    [Fact]
     public void A_key_is_its_text_in_JSON_and_a_null_string_is_no_key()
     {
         string? none = null;

@@ -28,7 +28,10 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 
         builder.Services.AddSingleton(gateway);
         if (silo.Links is { } links)
-            builder.Services.AddSingleton(links).AddSingleton<IStartupFilter, HandshakeLog.Filter>();
+            builder
+                .Services.AddSingleton(links)
+                .AddSingleton(silo.Container.GetRequiredService<TlsListenerFactory>())
+                .AddSingleton<IStartupFilter, HandshakeLog.Filter>();
         builder.AddEndpoints(settings, silo.Federation);
         _server = builder.Build();
         _server.MapEndpoints(silo);

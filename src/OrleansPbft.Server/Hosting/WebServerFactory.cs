@@ -8,6 +8,7 @@ internal sealed class WebServerFactory(
     HealthMonitor health,
     IConfiguration configuration,
     TimeProvider time,
+    CoalescingTimeProvider timers,
     ILoggerFactory logs
 )
 {
@@ -26,7 +27,12 @@ internal sealed class WebServerFactory(
         builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
 
         // Register existing instances, so that only the application's container disposes of them.
-        builder.Services.AddSingleton(silo).AddSingleton(health).AddSingleton(time).AddSingleton(logs);
+        builder
+            .Services.AddSingleton(silo)
+            .AddSingleton(health)
+            .AddSingleton(time)
+            .AddSingleton(timers)
+            .AddSingleton(logs);
         return builder;
     }
 

@@ -195,7 +195,7 @@ internal sealed class FieldRules(TypeHierarchy types)
             return true;
         if (type.IsArray || type.Resolve() is not { } definition)
             return false;
-        if (definition.Module.Assembly.Name.Name == RuntimeLibrary.Name) // its immutable types hold no values of their type arguments
+        if (RuntimeLibrary.Is(definition.Module)) // its immutable types hold no values of their type arguments
             return AllowList.IsImmutable(ListedMembers.TypeOf(definition)) || definition.IsEnum;
         if (!type.TypeArguments().All(argument => IsImmutable(argument, assumed)))
             return false;

@@ -194,8 +194,7 @@ internal sealed class GrainCheck(
     private void AddTypeArguments(MethodReference reference, MethodDefinition called, Origin origin)
     {
         var isOurs =
-            called.Module.Assembly.Name.Name == RuntimeLibrary.Name
-            && called.DeclaringType.Namespace == RuntimeLibrary.PublicNamespace;
+            RuntimeLibrary.Is(called.Module) && called.DeclaringType.Namespace == RuntimeLibrary.PublicNamespace;
         var pairs = reference
             .TypeArguments()
             .Zip(called.GenericParameters)

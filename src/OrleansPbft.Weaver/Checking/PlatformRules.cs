@@ -22,14 +22,14 @@ internal sealed class PlatformRules(RuntimeLibrary runtime)
             return null;
         var entry = ListedMembers.Find(member);
         if (entry is null)
-            return name.Module.Assembly.Name.Name == RuntimeLibrary.Name ? null : Rules.Refuse(Rules.Unknown, name);
+            return RuntimeLibrary.Is(name.Module) ? null : Rules.Refuse(Rules.Unknown, name);
         if (entry.Has("hash"))
             return CheckHashCode(user, member);
         if (!entry.IsAllowed)
         {
             // An entry for all types forbids a method name of Orleans. It does not apply to a method of the same name
             // that OrleansPbft provides for replicated grains.
-            var isOurs = name.Module.Assembly.Name.Name == RuntimeLibrary.Name && entry.Types is ["*"];
+            var isOurs = RuntimeLibrary.Is(name.Module) && entry.Types is ["*"];
             return isOurs ? null : Rules.Refuse(entry.Rule ?? Rules.Unknown, name, entry.Advice);
         }
 

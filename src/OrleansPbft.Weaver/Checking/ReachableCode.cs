@@ -41,7 +41,7 @@ internal sealed class ReachableCode(TypeHierarchy types)
             .ToLookup(static ancestor => ancestor.Module.IsPlatform() || ancestor.Module.IsTrusted());
         var slots = ancestors[true]
             .Where(static ancestor =>
-                ancestor.Module.Assembly.Name.Name == RuntimeLibrary.Name
+                RuntimeLibrary.Is(ancestor.Module)
                 || ancestor.Module.IsTrusted()
                 || AllowList.IsKnown(ListedMembers.TypeOf(ancestor))
             )

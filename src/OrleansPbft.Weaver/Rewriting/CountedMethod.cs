@@ -174,7 +174,7 @@ internal sealed class CountedMethod(MethodDefinition method, RuntimeLibrary runt
             && !called.DeclaringType.IsArray
             && called.Resolve()?.Module is { } module
             && module != method.Module
-            && module.Assembly.Name.Name != RuntimeLibrary.Name
+            && !RuntimeLibrary.Is(module)
             && !ModuleRewriter.IsRewritten(module);
         return isUnwoven && !isExisting ? result.Close(called) : null;
     }

@@ -11,6 +11,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
@@ -113,6 +114,39 @@ public sealed class OwnHostTests : IAsyncDisposable
         );
 
         Assert.Equal(patience, app.Services.GetRequiredService<IOptions<ReplicaLinkOptions>>().Value.MaxSilence);
+    }
+
+    /// <summary>
+    /// The endpoints have a service container of their own. If it made a second instance of one of the silo's services,
+    /// the two would not see each other's state.
+    /// </summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_member_reaches_its_own_port_and_shares_its_services_with_the_endpoints()
+    {
+        var app = await StartAsync(silo =>
+            silo.UseSingleSiloClustering().AddPbftFederationMember(_members[0]).AddPbftEndpoints("http://127.0.0.1:0")
+        );
+        var (silo, endpoints) = (app.Services, ServerOf(app).Services);
+        var folder = silo.GetRequiredService<ReplicaFolder>();
+        var self = folder.File.Current.Members.Single(member => member.Name == folder.Member);
+
+        Assert.Empty(
+            typeof(EndpointServer)
+                .Assembly.GetTypes()
+                .Where(type =>
+                    !type.ContainsGenericParameters
+                    && endpoints.GetService(type) is { } theirs
+                    && silo.GetService(type) is { } ours
+                    && !ReferenceEquals(theirs, ours)
+                )
+        );
+        var askSelf = EpochSources.OfMember(
+            self,
+            folder.Certificate,
+            silo.GetRequiredService<MemberDialer>().DialAsync
+        );
+        Assert.Empty(await askSelf(from: 0, Cancelled).InTime()); // no epoch has ended yet
     }
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>

@@ -31,12 +31,14 @@ internal static class ReplicaLinkExtensions
     }
 
     /// <summary>Adds the transport that <see cref="UsePbftTls"/> needs to a web server. Call it after UseKestrel.</summary>
+    /// <remarks>
+    /// The server must have the <see cref="TlsListenerFactory"/> of <see cref="AddPbftReplicaLinks"/>. A second one would
+    /// not serve the connections that the silo opens itself.
+    /// </remarks>
     public static IServiceCollection AddPbftTlsTransport(this IServiceCollection services) =>
-        services
-            .AddSingleton<TlsListenerFactory>()
-            .AddSingleton<IConnectionListenerFactory>(static provider =>
-                provider.GetRequiredService<TlsListenerFactory>()
-            );
+        services.AddSingleton<IConnectionListenerFactory>(static provider =>
+            provider.GetRequiredService<TlsListenerFactory>()
+        );
 
     /// <summary>Serves the links from peers.</summary>
     public static IEndpointConventionBuilder MapPbftReplicaLinks(this IEndpointRouteBuilder endpoints)

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.WebSockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.Security;
 using OrleansPbft.Tests;
@@ -192,7 +193,7 @@ public sealed class LinkIdentityTests : IDisposable
                 listen.UsePbftTls(() => self.Certificate)
             )
         );
-        builder.Services.AddPbftTlsTransport();
+        builder.Services.AddSingleton<TlsListenerFactory>().AddPbftTlsTransport();
         await using var old = builder.Build();
         old.Run(context =>
         {

@@ -47,7 +47,7 @@ internal sealed class FederatedPort : IAsyncDisposable
                 listen.UsePbftTls(() => self.Certificate, maxConnections)
             )
         );
-        builder.Services.AddPbftTlsTransport();
+        builder.Services.AddSingleton<TlsListenerFactory>().AddPbftTlsTransport();
         builder.Services.AddSingleton(time ?? TimeProvider.System);
         builder.Services.AddSingleton<IClientGateway>(node);
         builder.Services.AddPbftClientPort();
