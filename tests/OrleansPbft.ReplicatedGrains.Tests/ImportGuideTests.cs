@@ -12,11 +12,13 @@ public sealed class ImportGuideTests : IDisposable
 
     public void Dispose() => File.Delete(_file);
 
-    [Fact]
+    [Theory]
     [Trait("Category", "Long")]
-    public async Task The_recipe_makes_production_data_of_1000_grains()
+    [InlineData(110)] // two chunks
+    [InlineData(1000, Traits = ["Category", "Nightly"])]
+    public async Task The_recipe_makes_production_data(int grains)
     {
-        string[] keys = [.. Enumerable.Range(0, 1000).Select(static number => $"{number}")];
+        string[] keys = [.. Enumerable.Range(0, grains).Select(static number => $"{number}")];
         var imported = new ReplicatedGrainTester(typeof(Passbook));
         var began = DateTimeOffset.UtcNow.AddTicks(-TimeSpan.TicksPerMicrosecond); // grains see whole microseconds
 

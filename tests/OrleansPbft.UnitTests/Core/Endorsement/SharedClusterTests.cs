@@ -26,8 +26,8 @@ public sealed class SharedClusterTests
 
     [Theory]
     [InlineData("reports", "light")]
-    [InlineData("long calls", "pages")]
-    [InlineData("full requests", "light reader")]
+    [InlineData("long calls", "pages", Traits = ["Category", "Nightly"])]
+    [InlineData("full requests", "light reader", Traits = ["Category", "Nightly"])]
     public void A_busy_client_keeps_four_fifths_beside_a_light_client(string busy, string light) =>
         AssertKeeps(0.8, busy, light);
 
@@ -38,8 +38,8 @@ public sealed class SharedClusterTests
 
     [Theory]
     [InlineData("long calls", "one caller")]
-    [InlineData("one caller", "reports")]
-    [InlineData("full requests", "many callers")]
+    [InlineData("one caller", "reports", Traits = ["Category", "Nightly"])]
+    [InlineData("full requests", "many callers", Traits = ["Category", "Nightly"])]
     public void A_busy_client_keeps_a_third_beside_another(string busy, string other) =>
         AssertKeeps(1.0 / 3, busy, other);
 
@@ -50,10 +50,10 @@ public sealed class SharedClusterTests
 
     [Theory]
     [InlineData("one caller", "hanging calls")]
-    [InlineData("uneven caller", "full reads")]
-    [InlineData("distant callers", "full requests")]
-    [InlineData("one reader", "full requests")]
-    [InlineData("late reader", "full requests")]
+    [InlineData("uneven caller", "full reads", Traits = ["Category", "Nightly"])]
+    [InlineData("distant callers", "full requests", Traits = ["Category", "Nightly"])]
+    [InlineData("one reader", "full requests", Traits = ["Category", "Nightly"])]
+    [InlineData("late reader", "full requests", Traits = ["Category", "Nightly"])]
     [InlineData("many callers", "full requests", "polls")]
     public void A_busy_client_keeps_a_quarter_beside_an_attacker(string busy, params string[] attacks) =>
         AssertKeeps(0.25, busy, attacks);
