@@ -131,13 +131,11 @@ public sealed class OwnHostTests : IAsyncDisposable
         var folder = silo.GetRequiredService<ReplicaFolder>();
         var self = folder.File.Current.Members.Single(member => member.Name == folder.Member);
 
-        Assert.DoesNotContain(
-            typeof(EndpointServer).Assembly.GetTypes(),
-            type =>
-                !type.ContainsGenericParameters
-                && endpoints.GetService(type) is { } theirs
-                && silo.GetService(type) is { } ours
-                && !ReferenceEquals(theirs, ours)
+        Assert.DoesNotContain(typeof(EndpointServer).Assembly.GetTypes(), type =>
+            !type.ContainsGenericParameters
+            && endpoints.GetService(type) is { } theirs
+            && silo.GetService(type) is { } ours
+            && !ReferenceEquals(theirs, ours)
         );
         var askSelf = EpochSources.OfMember(
             self,
