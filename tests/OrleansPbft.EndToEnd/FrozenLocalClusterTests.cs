@@ -11,8 +11,8 @@ namespace OrleansPbft.EndToEnd;
 /// A silo can start from the local-cluster directory of each earlier release (docs/reference/compatibility.md).
 /// </summary>
 /// <remarks>
-/// The keys are derived from the replicas' numbers, so the archive contains none. If this test fails, fix the product
-/// and never change the archive.
+/// The keys of the first set are derived from the replicas' numbers, so its archive contains none. If a test fails, fix
+/// the product and never change the archive.
 /// </remarks>
 public sealed class FrozenLocalClusterTests : IDisposable
 {
@@ -21,6 +21,8 @@ public sealed class FrozenLocalClusterTests : IDisposable
     private readonly string _data = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
+
+    public static TheoryData<string> Harbours => FrozenFiles.Harbours;
 
     private string Keys => Path.Combine(_data, "keys");
 
@@ -36,6 +38,34 @@ public sealed class FrozenLocalClusterTests : IDisposable
         WriteKeys();
 
         Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(savesState: false));
+    }
+
+    /// <summary>The application in tests/upgrade says what its data must be. The archive has its throwaway keys.</summary>
+    [Theory, MemberData(nameof(Harbours))]
+    public async Task A_killed_harbour_has_all_its_data_and_completes_its_waiting_work(string release)
+    {
+        FrozenFiles.Unpack(Path.Combine(release, "local.tar.gz"), _data);
+        var callers = Path.Combine(_data, "callers");
+        using var authority = KeyFile.Load(Path.Combine(callers, "authority.pem"));
+        await using var silo = await SiloProcess.StartAsync(
+            [
+                $"--Pbft:JournalDirectory={Path.Combine(_data, "data")}",
+                "--Pbft:Service=Grains,KeyValueStore",
+                "--Pbft:LedgerMiB=16",
+                "--Pbft:CheckpointInterval=8",
+                $"--Pbft:RoleAuthority=domain=port keys={authority.ClientId} roles=clerk",
+            ],
+            [],
+            "Harbour"
+        );
+
+        await using var check = ProgramProcess.Start(
+            "Harbour",
+            ["verify", $"--Files={callers}", $"--Endpoints={silo.Address}"]
+        );
+
+        Assert.True(await check.ExitAsync() == 0, check.Errors + silo.Process.Output);
+        Assert.Contains("The step verify has passed.", check.Output, StringComparison.Ordinal);
     }
 
     [Fact]

@@ -1,17 +1,13 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Globalization;
-using System.Reflection;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization;
-using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Frozen;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
-using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
 using OrleansPbft.Testing;
@@ -20,7 +16,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>This build reads what each release has written, and executes it in the same way (docs/reference/compatibility.md).</summary>
-/// <remarks>If one of these fails, change the product. Only the files of the candidate in development may be recorded again.</remarks>
+/// <remarks>If one of these fails, change the product, and never the files.</remarks>
 public sealed class FrozenTests : IDisposable
 {
     private static readonly string Rc3 = Repository.FrozenRc3;
@@ -28,11 +24,9 @@ public sealed class FrozenTests : IDisposable
     {
         Converters = { new JsonStringEnumConverter() },
     };
-    private static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog), typeof(Cabinet)];
+    internal static readonly Type[] Grains = [typeof(Archive), typeof(ArchiveLog), typeof(Cabinet)];
 
     private readonly string _copy = Directory.CreateTempSubdirectory("orleanspbft-frozen-").FullName;
-    private readonly List<(string Call, int Steps)> _steps = [];
-    private readonly List<string?> _notAgreed = [];
 
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
@@ -44,24 +38,16 @@ public sealed class FrozenTests : IDisposable
     [Theory, MemberData(nameof(Releases))]
     public void The_journal_leads_to_the_certified_digest_and_no_call_takes_more_steps(string release)
     {
-        using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
-        using var storage = new RecoveryStorage();
-        var recovery = new StateRecovery(new(Backup: null, [Unpack(release)], [], backup.Id.Sequence.Value), storage)
-        {
-            OnExecuting = TryAgain,
-        };
+        var replay = new FrozenReplay(Grains, Unpack(release), PathOf(release, "backup.pbft"));
 
-        var state = recovery.Run(epoch => CreateServices(recovery.Cluster.UpTo(epoch.Epoch)));
-
-        Assert.Equal(backup.Id, state.Id);
-        var frozen = ReadFrozen(release, "steps.txt", _steps.Select(static call => $"{call.Steps} {call.Call}"))
+        var frozen = ReadFrozen(release, "steps.txt", replay.Steps.Select(static call => $"{call.Steps} {call.Call}"))
             .Select(static line => line.Split(' ', 2))
             .ToArray();
-        Assert.Equal(frozen.Select(static fields => fields[1]), _steps.Select(static call => call.Call));
-        Assert.All(_steps, (call, i) =>
+        Assert.Equal(frozen.Select(static fields => fields[1]), replay.Steps.Select(static call => call.Call));
+        Assert.All(replay.Steps, (call, i) =>
             Assert.InRange(call.Steps, 1, int.Parse(frozen[i][0], CultureInfo.InvariantCulture))
         );
-        Assert.Equal(["Cabinet/first.Differ", nameof(GrainCall.Remind)], _notAgreed.Distinct());
+        Assert.Equal(["Cabinet/first.Differ", nameof(GrainCall.Remind)], replay.NotAgreed.Distinct());
     }
 
     /// <summary>
@@ -73,7 +59,7 @@ public sealed class FrozenTests : IDisposable
     {
         using var storage = new RecoveryStorage();
         using var backup = BackupFile.Open(PathOf(release, "backup.pbft"));
-        var grains = CreateServices(backup.Cluster)[0];
+        var grains = FrozenReplay.CreateServices(Grains, backup.Cluster)[0];
         Assert.True(grains.Restore(backup.CopyTo(storage.Create()).OpenTables()[1]));
         string[] sources = ["Cabinet/state", "Cabinet/$fields", "Cabinet/notes/", "Cabinet/scrolls/"];
         List<string> transcript = [];
@@ -351,18 +337,6 @@ public sealed class FrozenTests : IDisposable
         );
     }
 
-    [Fact]
-    public void Only_a_candidate_for_the_first_release_may_rely_on_the_files_of_a_candidate()
-    {
-        var build = typeof(FormatVersions).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!;
-
-        Assert.True(
-            build.InformationalVersion.StartsWith("1.0.0-", StringComparison.Ordinal)
-                || Repository.FrozenReleases.Any(static release => !Path.GetFileName(release).Contains('-')),
-            "The promise of compatibility begins with 1.0.0. Run eng/freeze for that release."
-        );
-    }
-
     private static string PathOf(string release, string name) => Path.Combine(release, name);
 
     /// <summary>Reads a file of the release. While eng/freeze makes the release, writes the lines to it first.</summary>
@@ -394,55 +368,4 @@ public sealed class FrozenTests : IDisposable
             .Select(static row => row.GetProperty("json").GetProperty("value").Deserialize<Filing>(ExportJson));
 
     private string Unpack(string release) => FrozenFiles.Unpack(PathOf(release, "journal.tar.gz"), _copy);
-
-    /// <summary>
-    /// A recovery runs no grain. But during a rolling upgrade this build tries calls beside the frozen release, and must
-    /// compute the same outcomes.
-    /// </summary>
-    private void TryAgain(ReplicatedState state, Batch batch)
-    {
-        if (batch.Outcome is not { } agreed)
-            return;
-        if (agreed.FailsNext)
-            _notAgreed.Add(
-                GrainCall.NameIn(
-                    batch
-                        .Requests.SelectMany(static request => request.Operations)
-                        .ElementAt(agreed.Outcomes.Length)
-                        .Span
-                )
-            );
-        var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
-        trial.Run(monitor: null);
-        var accepted = trial.Endorse(default).Calls[..agreed.Outcomes.Length].ToArray();
-
-        Assert.Equal(
-            agreed.Chain,
-            BatchOutcome.ChainOf(trial.Base, accepted.Select(static request => request.Outcome))
-        );
-        foreach (var calls in accepted.Select(static call => call.Trace).OfType<List<GrainCallTrace>>())
-            _steps.AddRange(
-                calls.Select(call =>
-                    ($"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Error}".TrimEnd(), call.Steps)
-                )
-            );
-    }
-
-    private static IReplicatedService[] CreateServices(ClusterFile file)
-    {
-        var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
-        ServiceRegistration[] own =
-        [
-            new(GrainCall.Service, _ => new ReplicatedGrainService(new(Grains, provider))),
-            new(nameof(KeyValueStore), static _ => new KeyValueStore()),
-        ];
-        var cluster = EpochContext.CreateMember(
-            file,
-            member: "",
-            file.Current.Options,
-            votingKey: null,
-            "It is a test."
-        );
-        return new AddedServices(provider, own).Create(cluster);
-    }
 }

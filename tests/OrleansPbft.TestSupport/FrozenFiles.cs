@@ -10,6 +10,9 @@ internal static class FrozenFiles
     /// <inheritdoc cref="Repository.FrozenUnderTest"/>
     public static TheoryData<string> Releases => [.. Repository.FrozenUnderTest];
 
+    /// <inheritdoc cref="Repository.HarboursUnderTest"/>
+    public static TheoryData<string> Harbours => [.. Repository.HarboursUnderTest];
+
     /// <summary>Extracts a .tar.gz file into a directory, and returns that directory.</summary>
     public static string Unpack(string archive, string directory)
     {

@@ -17,6 +17,10 @@ internal static class Repository
     /// </summary>
     public static IEnumerable<string> FrozenUnderTest => Freezing is null ? FrozenReleases : [Freezing];
 
+    /// <summary>Likewise for the second set of each release, which eng/freeze-harbour records.</summary>
+    public static IEnumerable<string> HarboursUnderTest =>
+        Freezing is null ? Directory.GetDirectories(Path.Combine(Frozen, "harbour"), "1.*") : [$"{Freezing}-harbour"];
+
     /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>
     public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
 

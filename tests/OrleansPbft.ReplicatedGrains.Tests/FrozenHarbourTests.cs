@@ -1,0 +1,112 @@
+using Harbour;
+using OrleansPbft.Storage;
+using OrleansPbft.Testing;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>
+/// This build reads the second set of each release, which has histories, indexes, migrations, owners, signed calls and
+/// held work (docs/reference/compatibility.md). <c>FrozenLocalClusterTests</c> runs its local cluster.
+/// </summary>
+/// <remarks>If one of these fails, change the product, and never the files.</remarks>
+public sealed class FrozenHarbourTests : IDisposable
+{
+    private static readonly Type[] Grains =
+    [
+        typeof(Vessel),
+        typeof(Berth),
+        typeof(Office),
+        typeof(Logbook),
+        typeof(Harbour.Tally),
+    ];
+
+    private readonly DirectoryInfo _copies = Directory.CreateTempSubdirectory("orleanspbft-frozen-");
+
+    public static TheoryData<string> Releases => FrozenFiles.Harbours;
+
+    public void Dispose() => _copies.Delete(recursive: true);
+
+    /// <summary>Each replay also requires the certified digest, and the recorded outcome of each call that it tries again.</summary>
+    [Fact]
+    public void The_journals_of_all_sets_replay_and_together_have_each_kind_of_row()
+    {
+        FrozenReplay[] replays =
+        [
+            .. Repository.FrozenUnderTest.Select(release => Replay(FrozenTests.Grains, release, "journal.tar.gz", "")),
+            .. Repository.HarboursUnderTest.Select(release => Replay(Grains, release, "member.tar.gz", "journal")),
+        ];
+
+        var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainFeatures.KindOf);
+
+        Assert.Empty(GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix));
+    }
+
+    [Fact]
+    public void Each_release_has_both_sets() =>
+        Assert.Equal(Repository.FrozenUnderTest.Count(), Repository.HarboursUnderTest.Count());
+
+    [Theory, MemberData(nameof(Releases))]
+    public void The_backup_is_valid(string release)
+    {
+        using var storage = new RecoveryStorage();
+        using var backup = BackupFile.Open(Path.Combine(release, "backup.pbft"));
+
+        var state = backup.CopyTo(storage.Create());
+
+        state.Verify();
+        Assert.Equal(backup.Id, state.Id);
+    }
+
+    [Theory, MemberData(nameof(Releases))]
+    public async Task The_export_of_edition_1_is_migrated_and_keeps_its_histories_owners_and_subscriptions(
+        string release
+    )
+    {
+        var ending = TestContext.Current.CancellationToken;
+        var grains = new ReplicatedGrainTester(Grains);
+        grains.Import(await File.ReadAllTextAsync(Path.Combine(release, "export.jsonl"), ending), "field:Vessel.0");
+        grains.SignInAs("clerk@port", "clerk");
+        var office = grains.GetGrain<IOffice>(Office.Name);
+        await office.SetRate("NOK", 0.5m);
+        await office.SetRate("ISK", 2);
+
+        await office.Announce("imported", []);
+        grains.RunScheduledWork();
+
+        Assert.Equal("ada@port; 12.50; first imported; first", await grains.GetGrain<IVessel>("anna").Describe());
+        Assert.Equal("first imported; 2", await grains.GetGrain<ILogbook>(Office.Name).Read());
+        var owned = await grains.FindKeysAsync(IVessel.ByOwner, ValueRange.Of("ada@port"), cancellationToken: ending);
+        Assert.Equal(["anna", "late", "stuck"], owned.Keys);
+        grains.SignInAs("ada@port");
+        var history = await grains.GetHistoryAsync<IVessel>("anna", new() { OldestFirst = true, Limit = 4 }, ending);
+        Assert.Equal(["Register", "Sell", "Sell", "Sell"], history.Entries.Select(static entry => entry.Method));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetStateAsync<IVessel>("wreck", ending));
+    }
+
+    [Theory, MemberData(nameof(Releases))]
+    public async Task The_receipts_of_a_call_a_signed_call_and_a_history_are_valid(string release)
+    {
+        var trusted = await ClusterInfo.LoadAsync(
+            Path.Combine(release, "cluster.json"),
+            TestContext.Current.CancellationToken
+        );
+
+        Assert.Equal("\"ada@port\"", Verify("call").Entry.Call!.ResultText);
+        Assert.Equal("sale/1", Verify("signed").Entry.Call!.SignedCall!.Id);
+        Assert.True(Verify("history").History!.Entries.Single().Events!.Single().TryGet<Sold>(out var sold));
+        Assert.Equal(new Sold("signer@port", "uma@port"), sold);
+
+        VerifiedReceipt Verify(string name) =>
+            Receipt.Verify(File.ReadAllText(Path.Combine(release, $"{name}.tlog-proof")), trusted);
+    }
+
+    private FrozenReplay Replay(Type[] grains, string release, string archive, string journal)
+    {
+        var copy = FrozenFiles.Unpack(
+            Path.Combine(release, archive),
+            Path.Combine(_copies.FullName, Path.GetRandomFileName())
+        );
+        return new(grains, Path.Combine(copy, journal), Path.Combine(release, "backup.pbft"));
+    }
+}

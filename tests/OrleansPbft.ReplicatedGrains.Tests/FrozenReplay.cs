@@ -1,0 +1,97 @@
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Node;
+using OrleansPbft.Security;
+using OrleansPbft.Server;
+using OrleansPbft.Services;
+using OrleansPbft.Storage;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>Executes a frozen journal up to its backup, and requires the digest that the recording replicas have signed.</summary>
+internal sealed class FrozenReplay
+{
+    public FrozenReplay(Type[] grains, string journal, string backupPath)
+    {
+        using var backup = BackupFile.Open(backupPath);
+        using var storage = new RecoveryStorage();
+        var recovery = new StateRecovery(new(Backup: null, [journal], [], backup.Id.Sequence.Value), storage)
+        {
+            OnExecuting = TryAgain,
+        };
+
+        var state = recovery.Run(epoch => CreateServices(grains, recovery.Cluster.UpTo(epoch.Epoch)));
+
+        Assert.Equal(backup.Id, state.Id);
+        var store = new OrderedStore();
+        store.Restore(state.OpenTables()[1]);
+        RowKeys.UnionWith(new ServiceState(store).Keys("~").Select(static key => $"~{key}"));
+    }
+
+    /// <summary>Each grain call of the journal, with the steps that it takes in this build.</summary>
+    public List<(string Call, int Steps)> Steps { get; } = [];
+
+    /// <summary>The calls on which the recording replicas did not agree.</summary>
+    public List<string?> NotAgreed { get; } = [];
+
+    /// <summary>The keys of the last state's rows that are no records, and of all rows that a call has stored on the way.</summary>
+    public HashSet<string> RowKeys { get; } = [];
+
+    public static IReplicatedService[] CreateServices(Type[] grains, ClusterFile file)
+    {
+        var provider = new ServiceCollection().AddOptions().BuildServiceProvider();
+        ServiceRegistration[] own =
+        [
+            new(GrainCall.Service, _ => new ReplicatedGrainService(new(grains, provider))),
+            new(nameof(KeyValueStore), static _ => new KeyValueStore()),
+        ];
+        var cluster = EpochContext.CreateMember(
+            file,
+            member: "",
+            file.Current.Options,
+            votingKey: null,
+            "It is a test."
+        );
+        return new AddedServices(provider, own).Create(cluster);
+    }
+
+    /// <summary>
+    /// A recovery runs no grain. But during a rolling upgrade this build tries calls beside the frozen release, and must
+    /// compute the same outcomes.
+    /// </summary>
+    private void TryAgain(ReplicatedState state, Batch batch)
+    {
+        if (batch.Outcome is not { } agreed)
+            return;
+        RowKeys.UnionWith(
+            agreed
+                .Writes.Where(static row => !row.Delta.IsEmpty)
+                .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
+        );
+        if (agreed.FailsNext)
+            NotAgreed.Add(
+                GrainCall.NameIn(
+                    batch
+                        .Requests.SelectMany(static request => request.Operations)
+                        .ElementAt(agreed.Outcomes.Length)
+                        .Span
+                )
+            );
+        var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
+        trial.Run(monitor: null);
+        var accepted = trial.Endorse(default).Calls[..agreed.Outcomes.Length].ToArray();
+
+        Assert.Equal(
+            agreed.Chain,
+            BatchOutcome.ChainOf(trial.Base, accepted.Select(static request => request.Outcome))
+        );
+        foreach (var calls in accepted.Select(static call => call.Trace).OfType<List<GrainCallTrace>>())
+            Steps.AddRange(
+                calls.Select(call =>
+                    ($"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Error}".TrimEnd(), call.Steps)
+                )
+            );
+    }
+}
