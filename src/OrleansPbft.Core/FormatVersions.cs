@@ -21,16 +21,11 @@ internal static class FormatVersions
             : $"FormatVersion {options.FormatVersion} is newer than this build of OrleansPbft, which has version {Newest}. Use a newer release.";
 
     /// <summary>Returns the error message for data in a format version that this build does not read.</summary>
-    /// <param name="ofRc3">The version that 1.0.0-rc.3 wrote, if the format has changed since.</param>
-    public static string DescribeOther(string what, long found, int own, int? ofRc3 = null) =>
-        found == ofRc3
-            ? $"{what} was written by 1.0.0-rc.3, whose formats this build of OrleansPbft does not read. "
-                + "To keep the data of a federation or an Orleans cluster, run 'pbft backup' and 'pbft backup export' with 1.0.0-rc.3, "
-                + "and then 'pbft cluster import' with this build and new folders. A local cluster needs a new JournalDirectory, and starts empty."
-            : $"{what} has version {found} of its format, and this build of OrleansPbft reads version {own}. "
-                + (
-                    found > own
-                        ? "Use a newer release."
-                        : "It is from before 1.0.0-rc.3: use the build that wrote it, and see 'pbft docs compatibility data-of-release-candidates'."
-                );
+    public static string DescribeOther(string what, long found, int own) =>
+        $"{what} has version {found} of its format, and this build of OrleansPbft reads version {own}. "
+        + (
+            found > own
+                ? "Use a newer release."
+                : "To move its data, use the build that wrote it, and see 'pbft docs compatibility data-of-release-candidates'."
+        );
 }

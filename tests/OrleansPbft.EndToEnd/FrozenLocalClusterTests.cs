@@ -78,7 +78,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
 
         await ProgramProcess
             .Start("Silo", [$"--Pbft:JournalDirectory={_data}", "--Urls=http://127.0.0.1:0"])
-            .AssertRefusesAsync(1, "written by 1.0.0-rc.3");
+            .AssertRefusesAsync(1, "pbft docs compatibility data-of-release-candidates");
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_data));
     }

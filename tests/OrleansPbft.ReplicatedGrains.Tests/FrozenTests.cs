@@ -257,7 +257,7 @@ public sealed class FrozenTests : IDisposable
         ];
 
         Assert.All(uses, use =>
-            Assert.Matches("written by 1.0.0-rc.3.*pbft cluster import", Record.Exception(use)?.Message)
+            Assert.Matches("version (4|6|11) of its format.*data-of-release-candidates", Record.Exception(use)?.Message)
         );
 
         Assert.Equal(before, FrozenFiles.Fingerprint(_copy));

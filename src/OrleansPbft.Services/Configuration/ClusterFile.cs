@@ -325,7 +325,7 @@ internal sealed class ClusterFile
         if (version != $"{Version}")
             throw new InvalidDataException(
                 long.TryParse(version, out var found)
-                    ? FormatVersions.DescribeOther("The cluster file", found, Version, Rc3Version)
+                    ? FormatVersions.DescribeOther("The cluster file", found, Version)
                     : "The cluster file has no valid version.",
                 new NotSupportedException() // lets callers distinguish another version from damage
             );

@@ -35,7 +35,6 @@ internal sealed class BackupFile : IDisposable
 {
     private const string Title = "OrleansPbft backup ";
     private const int Version = 7;
-    private const int Rc3Version = 6;
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
@@ -50,7 +49,7 @@ internal sealed class BackupFile : IDisposable
                 words.StartsWith(Title, StringComparison.Ordinal)
                 && int.TryParse(words.AsSpan(Title.Length), out var version)
                 && version != Version
-                    ? FormatVersions.DescribeOther("The backup", version, Version, Rc3Version)
+                    ? FormatVersions.DescribeOther("The backup", version, Version)
                     : "The file is not an OrleansPbft backup."
             );
         var head = ReadHead();

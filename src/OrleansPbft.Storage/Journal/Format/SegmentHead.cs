@@ -48,7 +48,6 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public const int ReservedBytes = 2 * RecordHead.Bytes;
 
-    private const int Rc3Version = 11;
     private const int ChecksumOffset = Bytes - sizeof(uint);
 
     /// <summary>The file offset of the seal.</summary>
@@ -88,7 +87,7 @@ internal readonly record struct SegmentHead(
     /// </summary>
     public static string? FindOtherVersion(ReadOnlySpan<byte> block) =>
         FindDamage(block) is null && VersionOf(block) != Version
-            ? FormatVersions.DescribeOther("It", VersionOf(block), Version, Rc3Version)
+            ? FormatVersions.DescribeOther("It", VersionOf(block), Version)
             : null;
 
     /// <summary>Reads a head. If it is invalid, returns null and says why.</summary>
