@@ -14,14 +14,6 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
 
     private WebServer? _server;
 
-    /// <summary>Returns what a key signs to accept a name. In 1.0.0-rc.3, that is only the domain.</summary>
-    public static string ConsentedPartOf(string name) =>
-#if RC3
-        Workload.Domain;
-#else
-        name;
-#endif
-
     public Task NameFirstAsync() => EnrollAsync("client");
 
     /// <summary>Returns a further client, which is enrolled and connected on its first use.</summary>
@@ -51,7 +43,7 @@ internal sealed class Clients(PbftClient first, string folder) : IAsyncDisposabl
         using var key = KeyFile.LoadOrCreate(Path.Combine(folder, $"{name}.pem"));
         var authority = await GetAuthorityAsync();
         var whole = $"{name}@{Workload.Domain}";
-        await authority.EnrollClientAsync(KeyConsent.Create(key, ConsentedPartOf(whole)), whole, []);
+        await authority.EnrollClientAsync(KeyConsent.Create(key, whole), whole, []);
     }
 
     public async ValueTask DisposeAsync()

@@ -57,9 +57,6 @@ internal static class Followers<TAccount>
         var builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddSingleton<IPbftClient>(client);
         builder.Services.AddPbftProjection<Balances>(
-#if RC3
-            _ => Task.FromResult(client),
-#endif
             static map =>
                 map.From<TAccount>()
                     .MapFields(static (string _, AccountFields account) => new BalanceRow { Cents = account.Cents }),

@@ -62,7 +62,7 @@ internal sealed class WebServer(PbftClient client, PbftClient authority) : IAsyn
     private Task EnrollAsync(SigningClient user)
     {
         var name = $"{user.Id}@{Domain}";
-        return authority.EnrollSigningUserAsync(user.CreateConsent(Clients.ConsentedPartOf(name)), name, []);
+        return authority.EnrollSigningUserAsync(user.CreateConsent(name), name, []);
     }
 
     private IPbftClient SignIn(int user) =>

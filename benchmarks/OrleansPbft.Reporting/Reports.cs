@@ -29,19 +29,13 @@ internal sealed class Reports(DbContextOptions<Reports> options) : DbContext(opt
     {
         var builder = Host.CreateEmptyApplicationBuilder(null);
         builder.Services.AddSingleton<IPbftClient>(client);
-        builder.Services.AddPbftProjection<Reports>(
-#if RC3
-            _ => Task.FromResult(client),
-#endif
-            Map,
-            options =>
-            {
-                if (workload.Kind == WorkloadKind.ProjectToSqlite)
-                    options.UseSqlite(workload.Database);
-                else
-                    options.UseNpgsql(workload.Database);
-            }
-        );
+        builder.Services.AddPbftProjection<Reports>(Map, options =>
+        {
+            if (workload.Kind == WorkloadKind.ProjectToSqlite)
+                options.UseSqlite(workload.Database);
+            else
+                options.UseNpgsql(workload.Database);
+        });
         using var host = builder.Build();
         await using var reports = host.Services.GetRequiredService<IDbContextFactory<Reports>>().CreateDbContext();
         if (starts.TryGetValue(workload.Kind, out var start))

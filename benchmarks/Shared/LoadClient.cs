@@ -12,11 +12,7 @@ internal static class LoadClient
             new()
             {
                 Folder = Directory.Exists(where) ? where : null,
-#if RC3
-                Endpoint = Directory.Exists(where) ? null : where,
-#else
                 Endpoints = Directory.Exists(where) ? [] : [new(where)],
-#endif
                 KeyFile = keyFile,
                 RequestTimeout = Timeout,
                 MaxWaitingCalls = 1_000_000, // an open loop's excess should show as latency
