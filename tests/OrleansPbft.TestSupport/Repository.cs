@@ -35,15 +35,7 @@ internal static class Repository
                     .EnumerateDirectories(folder)
                     .Where(static child =>
                         Path.GetFileName(child)
-                            is not (
-                                ".git"
-                                or "artifacts"
-                                or "bin"
-                                or "dist"
-                                or "obj"
-                                or "node_modules"
-                                or "StrykerOutput"
-                            )
+                            is not (".git" or "artifacts" or "bin" or "dist" or "obj" or "node_modules")
                     )
                     .SelectMany(child => FilesBelow(child, pattern))
             );
