@@ -1,15 +1,12 @@
 using System.CommandLine;
 using System.Numerics;
 using BenchmarkDotNet.Running;
-using OrleansPbft.Client;
 
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>The command line, with one command for each report.</summary>
 internal static partial class Commands
 {
-    private const string DefaultSilo = "http://127.0.0.1:5080";
-
     private static readonly Option<int> Replicas = Positive("--replicas", "The number of replicas.", 4);
     private static readonly Option<int> Rounds = Positive(
         "--rounds",
@@ -21,11 +18,6 @@ internal static partial class Commands
         "Measure the baseline instead of this checkout.",
         false
     );
-    private static readonly Option<string> Cluster = Optional(
-        "--cluster",
-        "The address of a running silo, or a client's folder of a running federation.",
-        DefaultSilo
-    );
 
     public static RootCommand CreateRoot() =>
         new("Measures OrleansPbft. Start it with benchmarks/measure, which builds the programs that it runs.")
@@ -33,14 +25,6 @@ internal static partial class Commands
             Speed(),
             Storage(),
             Migrations(),
-            Cost(),
-            Define("execution", "What executing an operation costs one replica.", [], _ => ExecutionBenchmark.Print()),
-            Journal(),
-            Telemetry(),
-            Faults(),
-            Overload(),
-            Grains(),
-            Plot(),
             Micro(),
         };
 
@@ -176,88 +160,6 @@ internal static partial class Commands
             PositiveList("--entries", "The sizes of the state, in ascending order.", sizes);
     }
 
-    private static Command Cost()
-    {
-        var payload = Optional("--payload", "The size of an operation, in bytes.", 0);
-        return Define("cost", "The messages, signatures and allocations of a request.", [Replicas, payload], parsed =>
-            CostReport.Print(parsed.GetValue(Replicas), parsed.GetValue(payload))
-        );
-    }
-
-    private static Command Journal()
-    {
-        var folder = Optional("--folder", "A folder on the disk to measure.", Path.GetTempPath());
-        return Define("journal", "What durable votes cost.", [folder], parsed =>
-            JournalReport.Print(parsed.GetRequiredValue(folder))
-        );
-    }
-
-    private static Command Telemetry()
-    {
-        var pairs = Positive("--pairs", "The number of pairs of runs, with and without telemetry.", 5);
-        var seconds = Positive("--seconds", "The duration of a run.", 10);
-        var ratio = Optional("--sample-ratio", "The fraction of requests that are traced.", 0.01);
-        return Define("telemetry", "What exporting traces, metrics and logs costs.", [pairs, seconds, ratio], parsed =>
-            TelemetryReport.RunAsync(parsed.GetValue(pairs), parsed.GetValue(seconds), parsed.GetValue(ratio))
-        );
-    }
-
-    private static Command Faults()
-    {
-        var silo = Optional("--cluster", "The address of a local cluster that allows fault injection.", DefaultSilo);
-        var clients = Positive("--clients", "The number of clients.", 16);
-        var failures = Positive("--failures", "How many primaries fail, one after another.", 10);
-        var command = new Command("faults", "What injected faults cost a running cluster.") { silo, clients, failures };
-        command.SetAction(parsed =>
-            FaultReport.RunAsync(
-                new(parsed.GetRequiredValue(silo)),
-                parsed.GetValue(clients),
-                parsed.GetValue(failures)
-            )
-        );
-        return command;
-    }
-
-    private static Command Overload()
-    {
-        var seconds = Positive("--seconds", "The duration of the overload.", 120);
-        var pids = PositiveList<int>("--pids", "The ids of the processes whose memory is watched.", []);
-        var command = new Command("overload", "Five times the load that a cluster can handle.")
-        {
-            Cluster,
-            seconds,
-            pids,
-        };
-        command.SetAction(parsed =>
-            OverloadReport.RunAsync(
-                TargetOf(parsed),
-                parsed.GetRequiredValue(pids),
-                TimeSpan.FromSeconds(parsed.GetValue(seconds))
-            )
-        );
-        return command;
-    }
-
-    private static Command Grains()
-    {
-        var clients = Positive("--clients", "The number of clients.", 64);
-        var pairs = Positive("--pairs", "The number of pairs of runs, of a second each.", 60);
-        return Define(
-            "grains",
-            "A grain compared with the key-value store. Start samples/Bank with --Pbft:Service=Grains,KeyValueStore.",
-            [Cluster, clients, pairs],
-            parsed => GrainReport.RunAsync(TargetOf(parsed), parsed.GetValue(clients), parsed.GetValue(pairs))
-        );
-    }
-
-    private static Command Plot()
-    {
-        var folder = new Argument<DirectoryInfo>("folder") { Description = "The run's folder, in artifacts/faults." };
-        var command = new Command("plot", "Draws a run of the Jepsen-style test.") { folder.AcceptExistingOnly() };
-        command.SetAction(parsed => Plots.DrawFaults(parsed.GetRequiredValue(folder).FullName));
-        return command;
-    }
-
     private static Command Micro()
     {
         var arguments = new Argument<string[]>("arguments")
@@ -274,12 +176,6 @@ internal static partial class Commands
     private static Checkout CheckoutOf(ParseResult parsed) =>
         parsed.GetValue(Baseline) ? Checkout.Baseline : Checkout.Current;
 
-    private static ClusterTarget TargetOf(ParseResult parsed)
-    {
-        var cluster = parsed.GetRequiredValue(Cluster);
-        return Directory.Exists(cluster) ? new(new() { Folder = cluster }) : ClusterTarget.Silo(new Uri(cluster));
-    }
-
     /// <summary>Defines a command whose report has no exit code of its own, and throws if it fails.</summary>
     private static Command Define(string name, string description, Option[] options, Func<ParseResult, Task> run)
     {
@@ -289,13 +185,6 @@ internal static partial class Commands
         command.SetAction(run);
         return command;
     }
-
-    private static Command Define(string name, string description, Option[] options, Action<ParseResult> run) =>
-        Define(name, description, options, parsed =>
-        {
-            run(parsed);
-            return Task.CompletedTask;
-        });
 
     private static Option<T> Optional<T>(string name, string description, T defaultValue) =>
         new(name) { Description = description, DefaultValueFactory = _ => defaultValue };

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Text.Json;
 using ScottPlot;
 using ScottPlot.TickGenerators;
 
@@ -11,8 +10,6 @@ internal static class Plots
     // These colours suit people with colour blindness (Okabe and Ito).
     private static readonly Color Blue = Color.FromHex("#0072b2");
     private static readonly Color Orange = Color.FromHex("#e69f00");
-    private static readonly Color Purple = Color.FromHex("#cc79a7");
-    private static readonly Color Green = Color.FromHex("#009e73");
 
     /// <summary>Draws throughput against the number of keys, for OrleansPbft and another system.</summary>
     public static void DrawThroughput(
@@ -98,102 +95,6 @@ internal static class Plots
             line.LinePattern = pattern;
         }
     }
-
-    /// <summary>
-    /// Draws a run of the Jepsen-style test into latency.png in its folder: the latency of each call, above the number
-    /// of ready silos and the faults.
-    /// </summary>
-    public static void DrawFaults(string folder)
-    {
-        var panels = new Multiplot();
-        panels.AddPlots(3);
-        var plots = panels.GetPlots();
-        AddCalls(plots[0], Read("history.jsonl"));
-        AddReadiness(plots[1], Read("probes.jsonl"));
-        AddFaults(plots[2], Read("nemesis.jsonl"));
-        plots[0].Title($"A federation under faults: {new DirectoryInfo(folder).Name}");
-        plots[2].XLabel("minutes");
-        var end = Read("probes.jsonl").Max(static probe => MinutesOf(probe, "received"));
-        foreach (var plot in plots)
-        {
-            plot.Axes.SetLimitsX(0, end);
-            plot.Axes.Left.MinimumSize = 120; // so that the time axes line up
-        }
-
-        panels.SavePng(Path.Combine(folder, "latency.png"), 1400, 1000);
-
-        JsonElement[] Read(string name) =>
-            [.. File.ReadLines(Path.Combine(folder, name)).Select(static line => JsonElement.Parse(line))];
-    }
-
-    private static void AddCalls(Plot plot, JsonElement[] history)
-    {
-        (string Outcome, string Name, Color Colour)[] series =
-        [
-            ("Ok", "ok", Blue),
-            ("Fail", "failed", Purple),
-            ("Info", "indeterminate", Orange),
-        ];
-        foreach (var (outcome, name, colour) in series)
-        {
-            var calls = Array.FindAll(history, call => call.GetProperty("outcome").ValueEquals(outcome));
-            var times = Array.ConvertAll(calls, static call => MinutesOf(call, "invoked"));
-            var latencies = Array.ConvertAll(calls, static call =>
-                Math.Log10(Math.Max(1, 60_000 * (MinutesOf(call, "completed") - MinutesOf(call, "invoked"))))
-            );
-            var dots = plot.Add.ScatterPoints(times, latencies, colour);
-            dots.MarkerSize = 3;
-            dots.LegendText = $"{calls.Length} {name}";
-        }
-
-        plot.YLabel("latency, ms");
-        plot.Axes.Left.TickGenerator = LogarithmicTicks();
-        plot.ShowLegend(Alignment.UpperLeft);
-    }
-
-    private static void AddReadiness(Plot plot, JsonElement[] probes)
-    {
-        HashSet<int> ready = [];
-        List<Coordinates> counts = [];
-        foreach (var probe in probes)
-        {
-            var member = probe.GetProperty("member").GetInt32();
-            if (probe.GetProperty("readiness").ValueEquals("Ready"))
-                ready.Add(member);
-            else
-                ready.Remove(member);
-            counts.Add(new(MinutesOf(probe, "received"), ready.Count));
-        }
-
-        plot.Add.ScatterLine(counts, Green).ConnectStyle = ConnectStyle.StepHorizontal;
-        plot.YLabel("ready silos");
-        plot.Axes.Left.TickGenerator = new NumericAutomatic { IntegerTicksOnly = true };
-    }
-
-    private static void AddFaults(Plot plot, JsonElement[] faults)
-    {
-        var lanes = new NumericManual();
-        var kinds = faults.GroupBy(static entry => entry.GetProperty("fault").GetProperty("kind").GetString()!);
-        foreach (var (lane, kind) in kinds.Index())
-        {
-            lanes.AddMajor(lane, kind.Key);
-            foreach (var fault in kind)
-            {
-                var bar = plot.Add.Rectangle(
-                    MinutesOf(fault, "began"),
-                    MinutesOf(fault, "ended"),
-                    lane - 0.3,
-                    lane + 0.3
-                );
-                bar.FillColor = bar.LineColor = Colors.Gray;
-            }
-        }
-
-        plot.Axes.Left.TickGenerator = lanes;
-    }
-
-    private static double MinutesOf(JsonElement line, string property) =>
-        line.GetProperty(property).Deserialize<TimeSpan>().TotalMinutes;
 
     /// <summary>ScottPlot has no logarithmic axis, so we plot logarithms and label them with these ticks.</summary>
     private static NumericManual LogarithmicTicks()

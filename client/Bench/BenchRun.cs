@@ -18,10 +18,6 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
     private readonly List<PbftClient> _clients = [];
     private readonly List<KeyPair> _keys = [];
 
-    /// <summary>The clients, each addressed to the key-value store, which need not be the first service.</summary>
-    public IReadOnlyList<IPbftClient> Clients =>
-        _clients.ConvertAll(static client => client.For(nameof(KeyValueStore)));
-
     /// <summary>Runs a benchmark. If it is cancelled, it ends early and reports what was measured until then.</summary>
     /// <exception cref="UsageException">The options are invalid, or exceed the limits of the cluster.</exception>
     /// <exception cref="PbftException">The cluster is unreachable, or does not answer the first requests.</exception>
@@ -46,7 +42,7 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
     }
 
     /// <summary>Connects the clients, and runs them for <see cref="BenchOptions.Warmup"/>.</summary>
-    public async Task<(ClosedLoops Loops, BenchTally[] Warmup)> WarmUpAsync(
+    private async Task<(ClosedLoops Loops, BenchTally[] Warmup)> WarmUpAsync(
         PbftClientOptions clientOptions,
         CancellationToken cancellationToken
     )
@@ -56,7 +52,9 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
         Require(options.Problems(cluster));
         Connect(cluster, clientOptions);
 
-        var callers = Clients
+        // The key-value store need not be the first service.
+        var callers = _clients
+            .Select(static client => client.For(nameof(KeyValueStore)))
             .SelectMany(client => Enumerable.Repeat(client, options.Concurrency))
             .Select((client, index) => new BenchClient(client, new(options, index), _time));
         var loops = new ClosedLoops([.. callers], io);
@@ -110,8 +108,8 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
     }
 
     /// <summary>Waits for the replicas to catch up, and makes the report.</summary>
-    /// <param name="unmeasured">The counts before and after the measured time. Only their errors are reported.</param>
-    public async Task<BenchReport> ReportAsync(
+    /// <param name="unmeasured">The counts of the warm-up. Only their errors are reported.</param>
+    private async Task<BenchReport> ReportAsync(
         BenchTally[] measured,
         BenchTally[] unmeasured,
         TimeSpan elapsed,

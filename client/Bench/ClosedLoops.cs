@@ -14,27 +14,19 @@ internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io)
             static async (loop, cancelled) => await loop.OpenAsync(cancelled)
         );
 
-    /// <summary>Makes an empty tally for each caller.</summary>
-    public BenchTally[] CreateTallies() => [.. loops.Select(static _ => new BenchTally())];
-
     /// <summary>
     /// Runs all callers, and shows their progress. The gate closes, and so ends the run, after a set time or number of
     /// requests.
     /// </summary>
     public async Task<BenchTally[]> RunAsync(ProgressLine line, BenchGate gate, CancellationToken cancellationToken)
     {
-        var tallies = CreateTallies();
-        await line.ShowWhileAsync(CountAsync(tallies, gate, cancellationToken), tallies, io);
+        BenchTally[] tallies = [.. loops.Select(static _ => new BenchTally())];
+        var running = loops.Select(
+            (loop, i) => Task.Run(() => loop.RunAsync(gate, tallies[i], cancellationToken), CancellationToken.None)
+        );
+        await line.ShowWhileAsync(Task.WhenAll(running), tallies, io);
         return tallies;
     }
-
-    /// <summary>Runs all callers until the gate closes, each counting in its tally.</summary>
-    public Task CountAsync(BenchTally[] tallies, BenchGate gate, CancellationToken cancellationToken) =>
-        Task.WhenAll(
-            loops.Select(
-                (loop, i) => Task.Run(() => loop.RunAsync(gate, tallies[i], cancellationToken), CancellationToken.None)
-            )
-        );
 
     /// <summary>Says why a run ended early; null if it did not.</summary>
     public static string? EndedEarly(IReadOnlyCollection<BenchTally> tallies, bool wasCancelled)

@@ -30,7 +30,6 @@ internal sealed class ReplicaJournal(
     private JournalState _state; // guarded by _gate, as are all fields below
     private Exception? _cause; // the exception that led to _state
     private long _recordsAppended;
-    private long _bytesAppended;
 
     /// <summary>The journal's path, for error messages.</summary>
     public string Directory => storage.Name;
@@ -57,7 +56,7 @@ internal sealed class ReplicaJournal(
         get
         {
             lock (_gate)
-                return new(_recordsAppended, _bytesAppended, _log.Flushes, snapshots.Written);
+                return new(_recordsAppended, _log.Flushes, snapshots.Written);
         }
     }
 
@@ -94,7 +93,6 @@ internal sealed class ReplicaJournal(
                 _appending.SplitAt = record.Sequence.Value;
             _hasFetchedState |= record.Kind == JournalRecordKind.StateFetched;
             _recordsAppended++;
-            _bytesAppended += RecordHead.FrameBytesOf(bodyBytes);
         }
 
         snapshots.OnAppended(record, _log.UsedBytes);

@@ -121,7 +121,7 @@ public sealed class JepsenTests(ITestOutputHelper output)
         await testbed.RethrowAsync();
     }
 
-    /// <summary>Writes the files that the command <c>plot</c> of OrleansPbft.Benchmarks draws.</summary>
+    /// <summary>Saves the calls, probes and faults, from which a person can reconstruct a failed run.</summary>
     private async Task SaveAsync(Operation[] operations, Probe[] probes, FaultSpan[] faults)
     {
         await SaveLinesAsync("history.jsonl", operations);
