@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
@@ -43,7 +42,6 @@ public sealed record PbftClientOptions
     public KeyPair? Key { get; set; }
 
     /// <summary>The time-outs and limits of the client's sockets. They do not apply with <c>UseOrleans</c>.</summary>
-    [Experimental(Preview.Id)]
     public WebSocketTransportOptions Transport { get; set; } = new();
 
     /// <summary>
@@ -64,12 +62,10 @@ public sealed record PbftClientOptions
     /// 500 ms by default. The value must be above 0, and should be far below the replicas' request time-out. A lost
     /// message then causes no view change, and the backups soon learn of requests that a silent primary ignores.
     /// </value>
-    [Experimental(Preview.Id)]
     public TimeSpan RetransmitAfter { get; set; } = TimeSpan.FromMilliseconds(500);
 
     /// <summary>The upper limit of the exponential backoff between retransmissions of a request.</summary>
     /// <value>8 s by default. The value must be at least <see cref="RetransmitAfter"/> and at most 1 h.</value>
-    [Experimental(Preview.Id)]
     public TimeSpan MaxRetransmitAfter { get; set; } = TimeSpan.FromSeconds(8);
 
     /// <summary>
@@ -81,7 +77,6 @@ public sealed record PbftClientOptions
     /// True by default. If false, each call gets its own request, and up to <c>SessionWindow</c> requests (default 64)
     /// are in flight. That is faster for large operations on a network with high latency.
     /// </value>
-    [Experimental(Preview.Id)]
     public bool SharesRequests { get; set; } = true;
 
     /// <summary>

@@ -1,11 +1,8 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 using OrleansPbft.Gateway;
 
 namespace OrleansPbft;
 
 /// <summary>Lets a client use Orleans as its transport to the replicas.</summary>
-[Experimental(Preview.Id)]
 public static class PbftClientOptionsExtensions
 {
     /// <summary>Makes the client send its requests through Orleans, to replicas in that Orleans cluster.</summary>

@@ -1,6 +1,4 @@
-using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
-using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -8,7 +6,6 @@ namespace OrleansPbft;
 /// The base class of the rows of a <see cref="Projection{TContext}"/>. The projection sets these columns.
 /// </summary>
 [Index(nameof(GrainHash))]
-[Experimental(Preview.Id)]
 public abstract class ProjectedRow
 {
     /// <summary>

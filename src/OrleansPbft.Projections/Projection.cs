@@ -1,11 +1,9 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Threading.Channels;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 using OrleansPbft.Projections;
 using OrleansPbft.ReplicatedGrains;
 
@@ -22,7 +20,6 @@ namespace OrleansPbft;
 /// some rows may reflect later changes.
 /// </remarks>
 /// <typeparam name="TContext">The context that defines the tables.</typeparam>
-[Experimental(Preview.Id)]
 public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     where TContext : DbContext
 {

@@ -1,5 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 using OrleansPbft.Projections;
 using OrleansPbft.ReplicatedGrains;
 
@@ -9,7 +7,6 @@ namespace OrleansPbft;
 /// Chooses which fields, states and collections of replicated grains are copied into database rows
 /// (see <c>pbft docs projections</c>).
 /// </summary>
-[Experimental(Preview.Id)]
 public sealed class ProjectionBuilder
 {
     internal ProjectionBuilder() { }
@@ -61,7 +58,6 @@ public sealed class ProjectionBuilder
 /// value's type is either the type that the grain stores, or a type with a subset of its members under the same names.
 /// If the function throws, the value is recorded as a <see cref="RefusedRow"/>.
 /// </remarks>
-[Experimental(Preview.Id)]
 public sealed class GrainProjectionBuilder
 {
     private readonly ProjectionBuilder _projection;

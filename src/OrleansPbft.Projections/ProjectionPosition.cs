@@ -1,7 +1,5 @@
 using System.ComponentModel.DataAnnotations;
 using System.ComponentModel.DataAnnotations.Schema;
-using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -11,7 +9,6 @@ namespace OrleansPbft;
 /// all grain data into the tables again.
 /// </summary>
 /// <remarks>The positions are <see cref="EventPosition"/>s in the cluster's change feed.</remarks>
-[Experimental(Preview.Id)]
 public sealed class ProjectionPosition
 {
     /// <summary>The name of the context's class.</summary>

@@ -1,14 +1,11 @@
-using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
-using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
 /// <summary>
 /// Adds a <see cref="Projection{TContext}"/> to a host, which keeps Entity Framework tables up to date.
 /// </summary>
-[Experimental(Preview.Id)]
 public static class ProjectionServiceCollectionExtensions
 {
     /// <summary>Keeps tables of a context up to date with replicated grains, while the host runs.</summary>

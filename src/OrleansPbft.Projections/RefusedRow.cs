@@ -1,7 +1,5 @@
 using System.ComponentModel.DataAnnotations;
-using System.Diagnostics.CodeAnalysis;
 using Microsoft.EntityFrameworkCore;
-using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -20,7 +18,6 @@ namespace OrleansPbft;
 /// </code>
 /// </example>
 [PrimaryKey(nameof(Projection), nameof(RowType), nameof(RowId))]
-[Experimental(Preview.Id)]
 public sealed class RefusedRow
 {
     /// <summary>The <see cref="ProjectionPosition.Name"/> of the projection.</summary>

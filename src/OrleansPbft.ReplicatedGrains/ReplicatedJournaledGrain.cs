@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -16,7 +15,6 @@ namespace OrleansPbft;
 /// </typeparam>
 [SuppressMessage("Naming", "CA1716", Justification = "Named as in Orleans, whose overrides are ported.")]
 [SuppressMessage("Design", "CA1030", Justification = "Named as in Orleans.")]
-[Experimental(Preview.Id)]
 public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
     where TState : class, new()
     where TEvent : class
@@ -218,6 +216,5 @@ public abstract class ReplicatedJournaledGrain<TState, TEvent> : ReplicatedGrain
 /// }
 /// </code>
 /// </example>
-[Experimental(Preview.Id)]
 public abstract class ReplicatedJournaledGrain<TState> : ReplicatedJournaledGrain<TState, object>
     where TState : class, new();

@@ -113,11 +113,7 @@ internal sealed partial class TestProject : IDisposable
                 CSharpSyntaxTree.ParseText(Usings, encoding: Encoding.UTF8),
             ],
             [.. Metadata.Values, .. _libraries.Select(static path => MetadataReference.CreateFromFile(path))],
-            new(
-                OutputKind.DynamicallyLinkedLibrary,
-                optimizationLevel: Optimization,
-                specificDiagnosticOptions: [new("PBFT901", ReportDiagnostic.Suppress)]
-            )
+            new(OutputKind.DynamicallyLinkedLibrary, optimizationLevel: Optimization)
         );
         using var stream = File.Create(assembly);
         if (!HasSymbols)

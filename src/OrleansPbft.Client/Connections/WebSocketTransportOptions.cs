@@ -1,11 +1,9 @@
-using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
 /// <summary>The time-outs and limits of a client's sockets: <see cref="PbftClientOptions.Transport"/>.</summary>
-[Experimental(Preview.Id)]
 public sealed record WebSocketTransportOptions
 {
     /// <summary>

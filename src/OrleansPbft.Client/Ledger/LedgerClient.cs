@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using System.Text.Json;
 using OrleansPbft.Core;
@@ -56,7 +55,6 @@ public sealed class LedgerClient
     /// The cluster has no key-value store, or the replicas dropped an entry while it was being read.
     /// </exception>
     /// <exception cref="PbftException">No result was accepted. The derived type indicates the cause.</exception>
-    [Experimental(Preview.Id)]
     public async IAsyncEnumerable<LedgerEntry> GetKeyHistoryAsync(
         string key,
         long before = long.MaxValue,

@@ -11,7 +11,7 @@ namespace OrleansPbft;
 /// <remarks>
 /// <para>A local cluster runs all replicas in one process. In any other cluster, each silo runs the replica of one
 /// member, and reads the agreed settings from the cluster file in that member's folder.</para>
-/// <para>The protocol's time-outs and limits have no properties, because releases may change them. Set them in the
+/// <para>The protocol's time-outs and limits have no properties, because they are tuning. Set them in the
 /// configuration (see <c>pbft docs options</c>).</para>
 /// </remarks>
 public sealed class PbftOptions

@@ -1,8 +1,6 @@
 using System.Collections;
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Logging;
-using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains.CompilerServices;
 
 namespace OrleansPbft;
@@ -11,7 +9,6 @@ namespace OrleansPbft;
 /// A <see cref="ReplicatedObserverManager{TIdentity, TObserver}"/> in which each observer is its own identity.
 /// </summary>
 /// <typeparam name="TObserver">The interface of an observer, or of a replicated grain.</typeparam>
-[Experimental(Preview.Id)]
 public sealed class ReplicatedObserverManager<TObserver> : ReplicatedObserverManager<TObserver, TObserver>
     where TObserver : notnull
 {
@@ -30,7 +27,6 @@ public sealed class ReplicatedObserverManager<TObserver> : ReplicatedObserverMan
 /// </remarks>
 /// <typeparam name="TIdentity">The key of a subscription, such as a user's name.</typeparam>
 /// <typeparam name="TObserver">The interface of an observer, or of a replicated grain.</typeparam>
-[Experimental(Preview.Id)]
 public class ReplicatedObserverManager<TIdentity, TObserver> : IEnumerable<TObserver>
     where TIdentity : notnull
 {
