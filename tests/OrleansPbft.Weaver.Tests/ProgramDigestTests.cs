@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Weaver.Tests;
 
 /// <summary>
-/// The digest of unchanged grains depends neither on their checkout, nor on the patch release of OrleansPbft
+/// The digest of unchanged grains depends neither on their checkout, nor on the release of OrleansPbft
 /// (docs/reference/compatibility.md). eng/try-publish compares real builds.
 /// </summary>
 public sealed class ProgramDigestTests
@@ -14,8 +14,8 @@ public sealed class ProgramDigestTests
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
     /// <summary>
-    /// Only a minor release, or another Microsoft.CodeAnalysis in these tests, may change the expected digests. A change
-    /// of <see cref="AssemblyDigest"/> never may.
+    /// Only another Microsoft.CodeAnalysis in these tests may change the expected digests. A change of the weaver or of
+    /// <see cref="AssemblyDigest"/> never may.
     /// </summary>
     [Theory, MemberData(nameof(Releases))]
     public void The_frozen_grains_are_woven_to_the_digest_of_the_release(string release)

@@ -16,7 +16,7 @@ namespace OrleansPbft.Server;
 /// The digest leaves out the version, the assembly's attributes, the module's id, the symbols, ReadyToRun's native code
 /// and the notes of source generators. Those change with the commit, the directory or the tools of a build, and the same
 /// code must give the same digest. Clusters store the digests in their agreed configuration, so the algorithm must never
-/// change within 1.x.
+/// change.
 /// </remarks>
 internal sealed partial class AssemblyDigest : IDisposable
 {
