@@ -7,6 +7,20 @@ namespace OrleansPbft.Server.Tests;
 
 public sealed class OptionsTests
 {
+    /// <summary>All settings that the silo and the console read.</summary>
+    internal static string[] Settings =>
+        [
+            .. KeysOf("", new PbftOptions()),
+            .. KeysOf("Http:", new HttpOptions()),
+            .. KeysOf("Links:", new LinksOptions()),
+            .. KeysOf("Silos:", new SilosOptions()),
+            ClientConsole.ConsoleSettings.EndpointKey,
+            ClientConsole.ConsoleSettings.FolderKey,
+            ClientConsole.ConsoleSettings.TokenKey,
+            "Urls",
+            EndpointSettings.ShutdownTimeoutKey,
+        ];
+
     [Fact]
     public void The_default_options_are_valid_and_match_the_protocols_defaults()
     {
@@ -314,27 +328,11 @@ public sealed class OptionsTests
     [Fact]
     public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_57()
     {
-        string[] inCode =
-        [
-            .. KeysOf("", new PbftOptions()),
-            .. KeysOf("Http:", new HttpOptions()),
-            .. KeysOf("Links:", new LinksOptions()),
-            .. KeysOf("Silos:", new SilosOptions()),
-            ClientConsole.ConsoleSettings.EndpointKey,
-            ClientConsole.ConsoleSettings.FolderKey,
-            ClientConsole.ConsoleSettings.TokenKey,
-            "Urls",
-            EndpointSettings.ShutdownTimeoutKey,
-        ];
-
         var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
 
-        Assert.Equal(inCode.Order(), common.Concat(advanced).Order());
+        Assert.Equal(Settings.Order(), common.Concat(advanced).Order());
         Assert.Equal(12, common.Length);
-        Assert.InRange(inCode.Length, 12, 57);
-
-        static IEnumerable<string> KeysOf(string section, object options) =>
-            StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
+        Assert.InRange(Settings.Length, 12, 57);
     }
 
     [Fact]
@@ -361,6 +359,9 @@ public sealed class OptionsTests
         static string Refusal(Action<ISiloBuilder> configure) =>
             Assert.Throws<InvalidOperationException>(() => TestHost.BuildSilo(configure)).Message;
     }
+
+    private static IEnumerable<string> KeysOf(string section, object options) =>
+        StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
 
     /// <summary>The names in the first column of the tables under a heading of the reference.</summary>
     private static string[] ListedIn(string heading) =>
