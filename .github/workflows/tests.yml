@@ -28,6 +28,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # eng/lint-new compares with a release
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:
