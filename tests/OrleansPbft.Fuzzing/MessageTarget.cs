@@ -4,6 +4,7 @@ using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Security.Tests;
 using OrleansPbft.Services;
+using OrleansPbft.Tests;
 using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Fuzzing;
@@ -334,7 +335,7 @@ internal sealed class MessageTarget : ITarget
     private byte[] StoreResults()
     {
         var state = new ReplicatedState(Options, Membership.Id, new KeyValueStore());
-        state.RunAlone(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false);
+        state.RunBuiltIn(KeyValueOperation.Put("a", [1]), new(default, new(1), new(1), 0, 0), isRead: false);
         return state.Query(Keys.Client.SignRead(1, [KeyValueOperation.Get("a"), KeyValueOperation.Range("")]), out _)!;
     }
 }

@@ -3,6 +3,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Storage.Tests;
+using OrleansPbft.Tests;
 using static OrleansPbft.Tests.TestMembers;
 
 namespace OrleansPbft.Fuzzing;
@@ -90,7 +91,7 @@ internal sealed class ReceiptTarget : ITarget
         [
             .. operations.Select(operation =>
             {
-                OperationResults.TryRead(store.RunAlone(operation, default, isRead: false), out var results);
+                OperationResults.TryRead(store.RunBuiltIn(operation, default, isRead: false), out var results);
                 return BodyOf(nameof(KeyValueStore), operation, results[0]);
             }),
             BodyOf(
@@ -128,7 +129,7 @@ internal sealed class ReceiptTarget : ITarget
     {
         _state.OnOperationFailed = static (_, failure) => Assert.IsType<OperationRejectedException>(failure);
         var context = new OperationContext(Authority, Make.Noon, new(2), Position: 0, Seed: 0);
-        Assert.True(OperationResults.TryRead(_state.RunAlone(operation.Span, context, isRead), out var results));
+        Assert.True(OperationResults.TryRead(_state.RunBuiltIn(operation.Span, context, isRead), out var results));
         return results[0].Status == ExecutionStatus.Done;
     }
 

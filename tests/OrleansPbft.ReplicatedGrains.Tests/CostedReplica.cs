@@ -103,7 +103,7 @@ internal sealed class CostedReplica
 
     public void Read(ReadOnlyMemory<byte>[] operations, ClientId reader)
     {
-        var job = new ReadJob(_state.OpenSandbox(), [new(reader, 1, Address(operations), default)]);
+        var job = new ReadJob(_state.Trials.OpenSandbox(), [new(reader, 1, Address(operations), default)]);
         job.Run(monitor: null);
         RequireDone(job.Answers[0].Results);
     }

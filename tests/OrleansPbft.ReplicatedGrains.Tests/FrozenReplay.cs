@@ -79,7 +79,7 @@ internal sealed class FrozenReplay
                         .Span
                 )
             );
-        var trial = state.TryCreateTrial(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
+        var trial = state.Trials.TryCreate(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
         trial.Run(monitor: null);
         var accepted = trial.Endorse(default).Calls[..agreed.Outcomes.Length].ToArray();
 

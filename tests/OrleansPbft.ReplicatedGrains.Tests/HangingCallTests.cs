@@ -583,7 +583,7 @@ public sealed class HangingCallTests : IDisposable
     }
 
     private ReadJob ReadOf(params GrainCall[] calls) =>
-        new(_state.OpenSandbox(), [new(new(1), 1, [.. calls.Select(static call => call.Encode())], default)]);
+        new(_state.Trials.OpenSandbox(), [new(new(1), 1, [.. calls.Select(static call => call.Encode())], default)]);
 
     private static Core.Request RequestOf(uint client, params GrainCall[] calls)
     {
@@ -596,7 +596,7 @@ public sealed class HangingCallTests : IDisposable
     private Trial SecondCallHangs() => TrialOfAll(RequestOf(1, MayHang("a", hangs: false)), RequestOf(2, MayHang("b")));
 
     private Trial TrialOfAll(params Core.Request[] requests) =>
-        _state.TryCreateTrial(BatchEncoding.Encode(new(1), [.. requests]))!;
+        _state.Trials.TryCreate(BatchEncoding.Encode(new(1), [.. requests]))!;
 
     /// <summary>Runs a job, and returns its problem.</summary>
     private Task<string?> RunAsync(ServiceJob job) => Start(job).InTime();

@@ -27,7 +27,7 @@ public sealed class SharedRequestTests
     public void Each_executed_call_of_a_read_has_the_full_step_limit()
     {
         var state = new ReplicatedState(new() { Cluster = new(4) }, default, _service);
-        var job = new ReadJob(state.OpenSandbox(), [new(new(1), 1, [Size, Spin, Size], default)]);
+        var job = new ReadJob(state.Trials.OpenSandbox(), [new(new(1), 1, [Size, Spin, Size], default)]);
 
         job.Run(monitor: null);
 

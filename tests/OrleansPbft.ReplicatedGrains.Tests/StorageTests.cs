@@ -243,7 +243,7 @@ public sealed class StorageTests : IDisposable
 
     private string[] Query(params GrainCall[] calls)
     {
-        var job = new ReadJob(_state.OpenSandbox(), [new(new(1), 1, Encode(calls), default)]);
+        var job = new ReadJob(_state.Trials.OpenSandbox(), [new(new(1), 1, Encode(calls), default)]);
         job.Run(monitor: null);
         return _state.IsLost ? [] : Decode(job.Answers[0].Results);
     }

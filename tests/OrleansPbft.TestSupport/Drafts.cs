@@ -7,7 +7,7 @@ internal static class Drafts
 {
     public static EndorsedTrial Try(ReplicatedState state, Batch draft, ReplicaId replica, ICallMonitor? monitor = null)
     {
-        var trial = state.TryCreateTrial(draft)!;
+        var trial = state.Trials.TryCreate(draft)!;
         trial.Run(monitor);
         return trial.Endorse(replica);
     }

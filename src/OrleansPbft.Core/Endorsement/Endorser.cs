@@ -90,7 +90,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         if (!IsTrialDue || !Replica.MayStartJob)
             return;
         var draft = _drafts[0];
-        if (state.TryCreateTrial(draft.Batch) is not { } trial)
+        if (state.Trials.TryCreate(draft.Batch) is not { } trial)
             return;
         Report(ProtocolEventKind.TrialStarted, draft.Sequence, draft.Batch.Digest, batch: draft.Batch);
         Raise(new ReplicaEvent.TrialStarted());
@@ -134,7 +134,7 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
                         : ProtocolEventKind.NotFinished,
                     Replica.View,
                     executed.Sequence,
-                    state.ReportOf(executed.Batch, accepted)
+                    state.Trials.ReportOf(executed.Batch, accepted)
                 )
             );
         if (LastTrial is not { } own || !own.IsOf(executed.Sequence, executed.Batch.DraftDigest))
@@ -223,10 +223,11 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
     private string DescribeDifference(TriedCall own, ReadOnlyMemory<byte> theirs) =>
         new OutcomeComparer(own, state.EndorsedService.ToText).Describe(theirs);
 
-    private void ReportCall(ProtocolEventKind kind, EndorsedTrial trial, int position, string detail) =>
-        Emit(
-            Effect.Report(kind, Replica.View, trial.Endorsement.Sequence, state.ReportOf(trial.Draft, position, detail))
-        );
+    private void ReportCall(ProtocolEventKind kind, EndorsedTrial trial, int position, string detail)
+    {
+        var report = state.Trials.ReportOf(trial.Draft, position, detail);
+        Emit(Effect.Report(kind, Replica.View, trial.Endorsement.Sequence, report));
+    }
 }
 
 /// <summary>A trial that has ended, and this replica's endorsement of it.</summary>

@@ -119,7 +119,7 @@ internal sealed class CommittedReplay
             return;
         if (_state.ComputeDigest() != certified)
         {
-            if (_state.FindDamage())
+            if (_state.Damage.Find())
                 return;
             throw new ArgumentException(
                 $"Executing the journal again gives d:{_state.ComputeDigest()} at {sequence}, but the cluster certified d:{certified}. "

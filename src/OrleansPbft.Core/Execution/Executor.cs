@@ -75,7 +75,7 @@ internal sealed class Executor(ReplicaContext context, ReplicatedState state, Pr
         }
         catch (DamagedStateException)
         {
-            state.ReportDamage();
+            state.Damage.Report();
             return null;
         }
     }

@@ -127,7 +127,7 @@ internal sealed class ReadHandler(
                 continue;
             if (results is null)
             {
-                var report = state.ReportOf(read.Operations, job.Problem);
+                var report = state.Trials.ReportOf(read.Operations, job.Problem);
                 Emit(Effect.Report(ProtocolEventKind.CallAbandoned, Replica.View, default, report));
             }
             else if (CanAnswer)
@@ -152,7 +152,7 @@ internal sealed class ReadHandler(
     private void StartJob(List<Read> reads)
     {
         _lastJobAt = state.LastExecuted;
-        jobs.Start(new ReadJob(state.OpenSandbox(), reads));
+        jobs.Start(new ReadJob(state.Trials.OpenSandbox(), reads));
     }
 
     private void Dequeue(Read read)

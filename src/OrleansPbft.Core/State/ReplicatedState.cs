@@ -8,7 +8,8 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exc
 
 /// <summary>
 /// Everything that replicas must agree on: the services, the client sessions with their cached replies, and the agreed
-/// time. Each service keeps its data in a <see cref="StateTable"/>. This class executes the batches.
+/// time. Each service keeps its data in a <see cref="StateTable"/>. This class moves from one batch or checkpoint to the
+/// next, and leaves the requests of a batch to its <see cref="BatchExecutor"/>.
 /// </summary>
 /// <remarks>
 /// One replica owns it and calls it synchronously, so execution is part of the state machine (ADR 0001). Not
@@ -19,25 +20,14 @@ internal sealed class ReplicatedState
     /// <summary>About how much memory the cache of unchanged rows of one table may take by default.</summary>
     public const long DefaultCacheBytes = 64 << 20;
 
-    private readonly ProtocolOptions _options;
     private readonly IReplicatedService[] _services;
-    private readonly IClientList? _clients; // one of the services; null if all clients are served
     private readonly IConfigurationService? _configuration; // the last service; null in a local cluster
-    private readonly ILedger? _ledger; // one of the services; null if the cluster keeps none
     private readonly long _cacheBytes;
-    private SessionTable _sessions;
+    private readonly BatchExecutor _batches;
     private StateBuffer _buffer; // the tables after the last batch
-    private long _repairedDamage; // the storage's RepairedDamage at the last restore
-    private long _weightBeforeBatch;
-    private long _uncommittedWork;
-    private readonly Dictionary<ClientId, long> _workInBatch = [];
-    private readonly HashSet<RequestId> _deferred = []; // in the last batch
-    private readonly RequestExecutor _executor;
-    private readonly GrowthCounters _growth = new(); // in this batch
 
     // Reads have their own builder. They differ between replicas, so they must not influence ordered execution.
     private readonly OperationRunner _reads;
-    private ServiceSandbox? _sandbox;
 
     /// <summary>Starts empty, before the first batch.</summary>
     /// <param name="cacheBytes">About how much memory the unchanged rows of one table may take.</param>
@@ -66,22 +56,23 @@ internal sealed class ReplicatedState
             }
         }
 
-        _options = options;
+        Options = options;
         _services = services;
         Endorsed = EndorsedServices.Of(services, options);
-        _executor = new(options, services, ReportFailure, RequireState);
+        _batches = new(this, services);
+        Trials = new(this);
         _reads = new(options, services, ReportFailure);
-        _clients = services.OfType<IClientList>().SingleOrDefault();
+        Clients = services.OfType<IClientList>().SingleOrDefault();
         _configuration = services[^1] as IConfigurationService;
-        _ledger = services.OfType<ILedger>().SingleOrDefault();
+        Ledger = services.OfType<ILedger>().SingleOrDefault();
         QuotaMembers = _configuration?.QuotaMembers;
-        _sessions = new(options);
+        SessionTable = new(options);
         // A configuration service keeps the settings in the state itself. They must not enter the digest separately
         // then, because after a change of the settings, the replicas must continue from the same digest.
         Configuration = _configuration is null ? DigestOf(options, cluster) : Digest.Zero;
         Store = new(storage, options.MinHistoryBytes);
+        Damage = new(Store);
         _cacheBytes = cacheBytes;
-        _repairedDamage = storage.RepairedDamage;
         _buffer = Open(StateSnapshot.Empty(["", .. services.Select(static service => service.Name)], storage));
         Commit(); // a service may start with entries or a header
         _buffer.MoveTo(Initial = ComputeSnapshot());
@@ -93,6 +84,10 @@ internal sealed class ReplicatedState
 
     /// <summary>Stores the last certified checkpoint. Execution never writes to the store.</summary>
     public StateStore Store { get; }
+
+    public DamageDetector Damage { get; }
+
+    public TrialFactory Trials { get; private set; }
 
     /// <summary>The last checkpoint that was computed or restored. The later changes are in memory.</summary>
     public StateSnapshot Checkpoint => _buffer.Checkpoint;
@@ -106,11 +101,8 @@ internal sealed class ReplicatedState
     /// <summary>The state before the first batch of the cluster.</summary>
     public StateSnapshot Initial { get; }
 
-    /// <summary>
-    /// True from the moment that the storage is found damaged, until a repaired state is restored. The services may
-    /// have stopped halfway, so nothing is executed or read meanwhile.
-    /// </summary>
-    public bool IsLost => Store.Storage.Damage != _repairedDamage;
+    /// <inheritdoc cref="DamageDetector.IsLost"/>
+    public bool IsLost => Damage.IsLost;
 
     /// <summary>
     /// The bytes that count against <see cref="ProtocolOptions.MaxStateMiB"/>: those of all services except the
@@ -122,7 +114,7 @@ internal sealed class ReplicatedState
         {
             var size = 0L;
             for (var i = 0; i < _services.Length; i++)
-                size += ReferenceEquals(_services[i], _ledger) ? 0 : _buffer.Tables[i + 1].Size;
+                size += ReferenceEquals(_services[i], Ledger) ? 0 : _buffer.Tables[i + 1].Size;
             return size;
         }
     }
@@ -132,7 +124,7 @@ internal sealed class ReplicatedState
 
     /// <summary>The members' shares for the next batch; null outside a federation.</summary>
     public MemberQuota? Quota =>
-        QuotaMembers is null ? null : new(QuotaMembers, _clients, _sessions.Growth, Size, _options);
+        QuotaMembers is null ? null : new(QuotaMembers, Clients, SessionTable.Growth, Size, Options);
 
     public SequenceNumber LastExecuted { get; private set; }
 
@@ -141,15 +133,15 @@ internal sealed class ReplicatedState
 
     /// <summary>The checkpoint that a client last requested in order to make a backup file; zero for none.</summary>
     public SequenceNumber RequestedCheckpoint =>
-        _configuration?.CheckpointRequestedAt.RoundUp(_options.CheckpointInterval) ?? SequenceNumber.Zero;
+        _configuration?.CheckpointRequestedAt.RoundUp(Options.CheckpointInterval) ?? SequenceNumber.Zero;
 
     /// <summary>
     /// The checkpoint up to which all requests are <see cref="Deferred"/>, because the changes since the last
     /// checkpoint have reached their memory limit; zero for none.
     /// </summary>
     public SequenceNumber DefersUntil =>
-        _buffer.ChangedWeight >= _options.MaxChangedWeight
-            ? LastExecuted.RoundUp(_options.CheckpointInterval)
+        _buffer.ChangedWeight >= Options.MaxChangedWeight
+            ? LastExecuted.RoundUp(Options.CheckpointInterval)
             : SequenceNumber.Zero;
 
     /// <summary>
@@ -167,7 +159,7 @@ internal sealed class ReplicatedState
     /// </summary>
     public Func<SequenceNumber, ProtocolOptions>? OptionsAt { get; init; }
 
-    public int Sessions => _sessions.Count;
+    public int Sessions => SessionTable.Count;
 
     public EndorsedServices Endorsed { get; }
 
@@ -181,7 +173,7 @@ internal sealed class ReplicatedState
     /// <remarks>
     /// A disaster recovery may lack a batch. The chain then shows which later outcomes must not be applied.
     /// </remarks>
-    public Digest OutcomeChain => _sessions.OutcomeChain;
+    public Digest OutcomeChain => SessionTable.OutcomeChain;
 
     /// <inheritdoc cref="IConfigurationService.IsProgramAgreed"/>
     public bool IsProgramAgreed => _configuration?.IsProgramAgreed != false;
@@ -257,47 +249,34 @@ internal sealed class ReplicatedState
         }
         catch (Exception failure)
         {
-            if (IsCausedByDamage(failure))
+            if (Damage.IsCauseOf(failure))
                 throw new DamagedStateException(cause: failure);
             throw;
         }
 
-        return FindDamage() ? throw new DamagedStateException() : false;
-    }
-
-    /// <summary>
-    /// Compares all stored rows with their certified checksums. Returns true if they differ: the state is then lost.
-    /// </summary>
-    /// <remarks>
-    /// A missing or wrong row can make a service fail in any way, so call this method before reporting a failure as a
-    /// bug of the application. It reads the whole state, so use it only for failures that would otherwise stop the
-    /// replica.
-    /// </remarks>
-    internal bool FindDamage()
-    {
-        if (!NeedsRepair && Store.State is not null && !Store.HasSoundRanges())
-            ReportDamage();
-        return NeedsRepair;
+        return Damage.Find() ? throw new DamagedStateException() : false;
     }
 
     /// <summary>The digest of the settings that must be equal everywhere, but are not part of the state.</summary>
     internal Digest Configuration { get; }
 
-    internal ProtocolOptions Options => _options;
+    internal ProtocolOptions Options { get; }
 
-    private bool NeedsRepair => Store.Storage.Damage != Store.Storage.RepairedDamage;
+    internal SessionTable SessionTable { get; private set; }
+
+    /// <summary>One of the services; null if all clients are served.</summary>
+    internal IClientList? Clients { get; }
+
+    /// <summary>One of the services; null if the cluster keeps no ledger.</summary>
+    internal ILedger? Ledger { get; }
+
+    internal long ChangedWeight => _buffer.ChangedWeight;
+
+    internal RequestAdmission Admission => new(this);
+
+    internal TableBuffer EndorsedTable => _buffer.Tables[Endorsed.Index!.Value + 1];
 
     private bool IsAtCheckpoint => Checkpoint.Sequence == LastExecuted && !_buffer.IsChanged;
-
-    /// <summary>The size of the application's services, with this batch's changes. The others have limits of their own.</summary>
-    private long ApplicationSize =>
-        _services.Sum(static service =>
-            service is ILedger or IClientList or IConfigurationService ? 0 : service.State.Size
-        );
-
-    private RequestAdmission Admission => new(this, _sessions, _clients);
-
-    private TableBuffer EndorsedTable => _buffer.Tables[Endorsed.Index!.Value + 1];
 
     /// <inheritdoc cref="RequestAdmission.Answer"/>
     internal Reply? Answer(Request request, View view, ReplicaId self) => Admission.Answer(request, view, self);
@@ -308,17 +287,13 @@ internal sealed class ReplicatedState
 
     /// <summary>Returns the client of the cluster file that has allowed a client, or else that client itself.</summary>
     internal ClientId OrganisationOf(ClientId client) =>
-        _clients?.AllowedBy(client) is { } allowing && allowing != default ? allowing : client;
+        Clients?.AllowedBy(client) is { } allowing && allowing != default ? allowing : client;
 
     /// <summary>True if the client may use the cluster now.</summary>
-    internal bool Allows(ClientId client) => _clients?.Allows(client) != false;
+    internal bool Allows(ClientId client) => Clients?.Allows(client) != false;
 
-    /// <summary>
-    /// The <em>deferred</em> requests of the last batch: they were not executed, and must be ordered again. Either
-    /// their client had reached its work limit, or the changes since the last checkpoint had reached their memory
-    /// limit.
-    /// </summary>
-    internal IReadOnlySet<RequestId> Deferred => _deferred;
+    /// <inheritdoc cref="BatchExecutor.Deferred"/>
+    internal IReadOnlySet<RequestId> Deferred => _batches.Deferred;
 
     /// <summary>
     /// Executes the batch that follows <see cref="LastExecuted"/>, and replies to every request that is not deferred. A
@@ -328,16 +303,7 @@ internal sealed class ReplicatedState
     /// <remarks>If the batch ends a checkpoint interval, this also computes the checkpoint.</remarks>
     internal bool Execute(SequenceNumber sequence, Batch batch, View view, ReplicaId self, EffectBuffer output)
     {
-        var isExecuted = Execute(
-            sequence,
-            batch,
-            view,
-            self,
-            output,
-            InlineScheduler.Instance,
-            ownTrial: null,
-            isOwnProposal: false
-        );
+        var isExecuted = Execute(sequence, batch, view, self, output, InlineScheduler.Instance);
         return isExecuted && (!IsCheckpointDue || TryCompleteCheckpoint(SealCheckpoint().TryBuild(Checkpoint.Rows)));
     }
 
@@ -346,14 +312,14 @@ internal sealed class ReplicatedState
     {
         Invariant.Require(IsCheckpointDue, "a checkpoint is sealed at the end of its interval");
         IsCheckpointDue = false;
-        return _buffer.Seal(LastExecuted, LastTimestamp, Configuration, _options.RangeBytes);
+        return _buffer.Seal(LastExecuted, LastTimestamp, Configuration, Options.RangeBytes);
     }
 
     /// <summary>Takes the result of <see cref="CheckpointBuilder.TryBuild"/>. Returns false if the state is lost.</summary>
     internal bool TryCompleteCheckpoint(StateSnapshot? checkpoint)
     {
         if (checkpoint is null)
-            ReportDamage();
+            Damage.Report();
         if (IsLost)
             return false;
         _buffer.MoveTo(checkpoint!);
@@ -362,10 +328,6 @@ internal sealed class ReplicatedState
 
     /// <inheritdoc cref="Execute(SequenceNumber, Batch, View, ReplicaId, EffectBuffer)"/>
     /// <remarks>The caller computes the checkpoint: see <see cref="IsCheckpointDue"/>.</remarks>
-    /// <param name="isOwnProposal">
-    /// True if this replica has chosen the requests. It affects only whether clients are charged for the time spent on
-    /// requests that are not executed.
-    /// </param>
     internal bool Execute(
         SequenceNumber sequence,
         Batch batch,
@@ -373,8 +335,8 @@ internal sealed class ReplicatedState
         ReplicaId self,
         EffectBuffer output,
         IReplicaScheduler scheduler,
-        EndorsedTrial? ownTrial,
-        bool isOwnProposal
+        EndorsedTrial? ownTrial = null,
+        bool isOwnProposal = false
     )
     {
         Invariant.Require(!IsCheckpointDue, "a checkpoint is sealed before the next batch");
@@ -383,40 +345,32 @@ internal sealed class ReplicatedState
 
         var before = (LastExecuted, LastTimestamp);
         LastExecuted = sequence;
-        _workInBatch.Clear();
-        _deferred.Clear();
-        _growth.Clear();
+        _batches.Begin();
         if (OptionsAt is not null)
-            _ledger?.Retention = OptionsAt(sequence).LedgerBytes;
-        (_weightBeforeBatch, _uncommittedWork) = (_buffer.ChangedWeight, 0);
+            Ledger?.Retention = OptionsAt(sequence).LedgerBytes;
         try
         {
-            RequireState(); // another thread may have found damage just now
+            Damage.RequireState(); // another thread may have found damage just now
             if (!batch.Requests.IsEmpty)
             {
-                ExecuteRequests(batch, view, self, output, scheduler, ownTrial, isOwnProposal);
-                foreach (var service in _services)
-                {
-                    service.EndBatch();
-                    service.Growth?.MoveTo(_growth);
-                }
-
-                if (QuotaMembers is not null)
-                    _sessions.SetGrowth(_growth.AddTo(_sessions.Growth, ApplicationSize));
+                var context = ContextOf(batch, sequence);
+                LastTimestamp = context.Timestamp;
+                _batches.Execute(batch, context, view, self, output, scheduler, ownTrial, isOwnProposal);
+                _batches.End();
                 Commit();
             }
 
             // This batch has ended the epoch, and the next epoch needs a certified checkpoint to start from. Skip to
             // the next checkpoint's sequence number, so that no further batches are needed to get there.
             if (HasEnded)
-                LastExecuted = sequence.RoundUp(_options.CheckpointInterval);
-            RequireState();
-            IsCheckpointDue = LastExecuted.Value % _options.CheckpointInterval == 0;
+                LastExecuted = sequence.RoundUp(Options.CheckpointInterval);
+            Damage.RequireState();
+            IsCheckpointDue = LastExecuted.Value % Options.CheckpointInterval == 0;
             return true;
         }
         catch (Exception failure)
         {
-            if (!IsLost && !IsCausedByDamage(failure))
+            if (!IsLost && !Damage.IsCauseOf(failure))
                 throw;
             (LastExecuted, LastTimestamp) = before;
             return false;
@@ -430,7 +384,7 @@ internal sealed class ReplicatedState
     internal byte[]? Query(Read read, out long work) => Query(read.Client, read.Operations, out work);
 
     /// <inheritdoc cref="Query(Read, out long)"/>
-    private byte[]? Query(ClientId client, ImmutableArray<ReadOnlyMemory<byte>> operations, out long work)
+    internal byte[]? Query(ClientId client, ImmutableArray<ReadOnlyMemory<byte>> operations, out long work)
     {
         using var culture = CommonCulture.Enter();
         _reads.Begin(operations.Length);
@@ -440,196 +394,24 @@ internal sealed class ReplicatedState
         return IsLost ? null : results;
     }
 
-    /// <summary>Runs one operation as a request or read of its own, without a session. For tests.</summary>
-    internal byte[] RunAlone(ReadOnlySpan<byte> operation, in OperationContext context, bool isRead)
-    {
-        if (Endorsed.Includes(operation))
-        {
-            return isRead
-                ? ReadAlone(operation, context.Client).Results ?? throw new CallAbandonedException()
-                : ApplyAlone(operation, context, TryAlone(operation, context).Outcome);
-        }
-
-        using var culture = CommonCulture.Enter();
-        _reads.Begin(operations: 1);
-        _reads.Run(operation, context, isRead);
-        Commit();
-        return _reads.End(out _);
-    }
-
-    /// <summary>Answers one read-only call of the endorsed service on this thread. For tests.</summary>
-    internal ReadAnswer ReadAlone(ReadOnlySpan<byte> operation, ClientId client)
-    {
-        Commit();
-        var job = new ReadJob(OpenSandbox(), [new(client, 1, [operation.ToArray()], default)]);
-        job.Run(monitor: null);
-        return job.Answers.Single();
-    }
-
-    /// <summary>Tries one call on this thread. It has no outcome if it cannot be finished. For tests.</summary>
-    internal TriedCall TryAlone(ReadOnlySpan<byte> operation, OperationContext context)
-    {
-        Commit();
-        var draft = BatchEncoding.Encode(context.Timestamp, [RequestOf(operation, context.Client)]);
-        var trial = new Trial(OpenSandbox(), draft, [true], context, default) { SeedAt = _ => context.Seed };
-        trial.Run(monitor: null);
-        return trial.Endorse(default).Calls.Span is [var tried] ? tried : TriedCall.Skipped;
-    }
-
-    /// <summary>Applies an outcome of <see cref="TryAlone"/> as a batch of its own, and returns the results.</summary>
-    /// <param name="outcome">Empty to fail the operation as <see cref="ExecutionStatus.NotAgreed"/>.</param>
-    internal byte[] ApplyAlone(ReadOnlySpan<byte> operation, in OperationContext context, ReadOnlyMemory<byte> outcome)
-    {
-        using var culture = CommonCulture.Enter();
-        var request = RequestOf(operation, context.Client);
-        _executor.Begin(request, ledger: null);
-        var calls = new SettledCalls(outcome.IsEmpty ? [] : [outcome], ExecutionStatus.NotAgreed, Own: default);
-        _executor.Apply(request, context with { Position = 0 }, calls, EndorsedService.Applier, EndorsedTable);
-        EndorsedService.EndBatch();
-        Commit();
-        return _executor.End(out _);
-    }
-
-    /// <summary>Returns the sandbox for the next job.</summary>
-    internal ServiceSandbox OpenSandbox()
-    {
-        if (_sandbox is not { Problem: null })
-            _sandbox = new(_options, EndorsedService, Endorsed, EndorsedTable, ReportFailure);
-        return _sandbox;
-    }
-
-    /// <summary>
-    /// Prepares the trial of a draft for the next sequence number; null if the state is not ready for that.
-    /// </summary>
-    internal Trial? TryCreateTrial(Batch draft)
-    {
-        if (HasEnded || IsCheckpointDue)
-            return null;
-        try
-        {
-            var context = ContextOf(draft, LastExecuted.Next);
-            var admitted =
-                _buffer.ChangedWeight < _options.MaxChangedWeight
-                    ? Admission.Predict(draft, context.Timestamp)
-                    : new bool[Endorsed.TriedRequests(draft).Count()];
-            return new(OpenSandbox(), draft, admitted, context, OutcomeChain);
-        }
-        catch (DamagedStateException)
-        {
-            ReportDamage();
-            return null;
-        }
-    }
-
-    /// <summary>Names the first few operations of a request or read of an endorsed service, for people.</summary>
-    internal string Describe(ImmutableArray<ReadOnlyMemory<byte>> operations)
-    {
-        const int MaxNamed = 3;
-        var names = operations
-            .Take(MaxNamed)
-            .Select(operation => EndorsedService.Describe(ServiceAddress.Remove(operation, _services.Length).Span));
-        return string.Join(", ", names)
-            + (operations.Length > MaxNamed ? $" and {operations.Length - MaxNamed} more" : "");
-    }
-
-    /// <summary>Names the operations of a read for an event, with the cause of their problem.</summary>
-    internal CallReport ReportOf(ImmutableArray<ReadOnlyMemory<byte>> operations, string? cause = null) =>
-        new(operations.Length > 1 ? $"one of {Describe(operations)}" : Describe(operations), cause);
-
-    /// <summary>Names a tried call of a batch for an event, with the cause of its problem.</summary>
-    internal CallReport ReportOf(Batch batch, int position, string? cause = null)
-    {
-        var (request, index) = batch.Locate(position)!.Value;
-        return ReportOf([request.Operations[index]], cause);
-    }
-
-    private static Request RequestOf(ReadOnlySpan<byte> operation, ClientId client) =>
-        new(new(client, default, 1), [operation.ToArray()], default);
-
-    private void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
+    internal void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
         OnOperationFailed?.Invoke(operation, failure);
 
     /// <summary>The context of a batch's first operation, if that batch is the next to be executed.</summary>
-    private OperationContext ContextOf(Batch batch, SequenceNumber sequence)
+    internal OperationContext ContextOf(Batch batch, SequenceNumber sequence)
     {
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
-        var quota = (OptionsAt?.Invoke(sequence) ?? _options).MaxStateBytes;
+        var quota = (OptionsAt?.Invoke(sequence) ?? Options).MaxStateBytes;
         return new(default, time, sequence, Position: 0, Seed: 0) { IsStateFull = Size >= quota, Quota = Quota };
     }
 
-    private void ExecuteRequests(
-        Batch batch,
-        View view,
-        ReplicaId self,
-        EffectBuffer output,
-        IReplicaScheduler scheduler,
-        EndorsedTrial? ownTrial,
-        bool isOwnProposal
-    )
-    {
-        using var culture = CommonCulture.Enter();
-
-        var context = ContextOf(batch, LastExecuted);
-        LastTimestamp = context.Timestamp;
-        _sessions.Expire(LastTimestamp);
-        var agreed = batch.Outcome?.Base == OutcomeChain ? batch.Outcome : null;
-        var calls = agreed is null ? SettledCalls.None : Settle(batch, agreed, ownTrial);
-        foreach (var request in batch.Requests)
-        {
-            // A client that is charged much processing time is throttled. A faulty primary could cause that by
-            // proposing a correct client's request again and again. So only the replica that proposed the batch charges
-            // the client for a request that is not executed.
-            using var measured = new WorkloadScope(scheduler, WorkloadOf(request), isOwnProposal ? request : null);
-            context = context with { Client = request.Id.Client };
-            var reply = Admission.FindAnswer(request, LastTimestamp, view, self);
-            if (reply is not null && calls.IsSettled(context.Position))
-            {
-                // The request was admitted when it was tried, but is not admitted now. Only a disaster recovery that
-                // left out requests can cause that. Later outcomes rely on this request's writes, or on the work that
-                // its failure has postponed, so they are dropped too.
-                _sessions.OutcomeChain = BatchOutcome.ChainOf(agreed!.Base, agreed.Outcomes.Take(context.Position));
-                (agreed, calls) = (null, SettledCalls.None);
-            }
-
-            if (reply is null && (Endorsed.Includes(request) ? calls.IsSettled(context.Position) : HasRoomFor(request)))
-            {
-                using var executing = new WorkloadScope(scheduler, WorkloadOf(request), request);
-                var end = context.Position + request.Operations.Length;
-                if (agreed is not null && Endorsed.Includes(request))
-                    scheduler.OnApplying(agreed.SumBytes(context.Position, end));
-                reply = RequestAdmission.ReplyOf(request, Execute(batch, request, context, calls), view, self);
-            }
-
-            if (reply is not null)
-                output.Add(Effect.Answer(reply));
-            else
-                _deferred.Add(request.Id);
-            context = context with { Position = context.Position + request.Operations.Length };
-        }
-
-        // A call that has failed also extends the chain, because postponing scheduled work changes rows.
-        if (agreed is not null)
-            _sessions.OutcomeChain = agreed.FailsNext ? Endorsement.Extend(agreed.Chain, [1]) : agreed.Chain;
-    }
-
-    private SettledCalls Settle(Batch batch, BatchOutcome agreed, EndorsedTrial? own)
-    {
-        // Every endorsement ends after the tried calls, so a faulty primary can "prove" that the next operation fails.
-        var hasFailed = agreed.FailsNext && agreed.Outcomes.Length < Endorsed.CountTried(batch);
-        return new(
-            agreed.Outcomes,
-            hasFailed ? agreed.StatusOfFailure(_options) : null,
-            own?.IsOf(LastExecuted, batch.DraftDigest) == true ? own.Calls[..own.CountEqual(agreed)] : default
-        );
-    }
-
-    private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, ReportDamage);
+    private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, Damage.Report);
 
     private bool TryOpen(StateSnapshot snapshot)
     {
         var buffer = Open(snapshot);
-        if (SessionTable.From(new(buffer.Tables[0]), _options) is not { } sessions)
+        if (SessionTable.From(new(buffer.Tables[0]), Options) is not { } sessions)
             return false;
         if (!RestoreServices(buffer))
         {
@@ -637,129 +419,36 @@ internal sealed class ReplicatedState
             return false;
         }
 
-        (_buffer, _sessions) = (buffer, sessions);
-        _sandbox = null;
-        _repairedDamage = Store.Storage.RepairedDamage;
+        (_buffer, SessionTable) = (buffer, sessions);
+        Trials = new(this);
+        Damage.OnRestored();
         (LastExecuted, LastTimestamp) = (snapshot.Sequence, snapshot.Header.Timestamp);
         IsCheckpointDue = false;
         return true;
     }
 
-    /// <summary>
-    /// Starts a repair, unless one is due or under way. Reads of the lost state keep failing until the repair has
-    /// replaced that state. If they counted as new damage, each would make the repair start again.
-    /// </summary>
-    internal void ReportDamage()
-    {
-        if (!NeedsRepair)
-            Store.Storage.ReportDamage();
-    }
-
-    private bool IsCausedByDamage(Exception failure)
-    {
-        if (failure is DamagedStateException)
-            ReportDamage();
-        return IsOfThisMachine(failure) ? NeedsRepair : FindDamage();
-    }
-
     /// <summary>Moves what has changed in the sessions and the services into the buffer.</summary>
-    private void Commit()
+    internal void Commit()
     {
         using var culture = CommonCulture.Enter();
         for (var i = 0; i < _buffer.Tables.Length; i++)
-            (i == 0 ? _sessions.State : _services[i - 1].State).CommitTo(_buffer.Tables[i]);
+            (i == 0 ? SessionTable.State : _services[i - 1].State).CommitTo(_buffer.Tables[i]);
     }
 
     private StateSnapshot ComputeSnapshot()
     {
         try
         {
-            return _buffer.TakeSnapshot(LastExecuted, LastTimestamp, Configuration, _options.RangeBytes);
+            return _buffer.TakeSnapshot(LastExecuted, LastTimestamp, Configuration, Options.RangeBytes);
         }
         catch (DamagedStateException)
         {
-            ReportDamage();
+            Damage.Report();
             throw;
         }
     }
 
-    /// <summary>
-    /// Throws if the state is lost. A service may have swallowed the exception of a failed read, and its result would
-    /// then differ from that of the other replicas.
-    /// </summary>
-    private void RequireState()
-    {
-        if (IsLost)
-            throw new DamagedStateException();
-    }
-
-    /// <summary>Returns false if a request of a built-in service must be deferred.</summary>
-    /// <remarks>
-    /// The work limit is for each client separately. With a shared limit, a faulty primary could censor a request by
-    /// putting costly requests before it. The one shared limit within a batch is MaxChangedWeightInBatch, which is
-    /// needed to bound the memory whatever the batch contains.
-    /// </remarks>
-    private bool HasRoomFor(Request request) =>
-        _workInBatch.GetValueOrDefault(request.Id.Client) < _options.MaxClientWork
-        && _weightBeforeBatch < _options.MaxChangedWeight
-        && _buffer.ChangedWeight < _options.MaxChangedWeightInBatch;
-
-    /// <summary>Executes a request that is admitted, and records it in its session and in the ledger.</summary>
-    private CachedReply Execute(Batch batch, Request request, OperationContext context, SettledCalls calls)
-    {
-        var sessionWork = _sessions.WorkDone;
-        var session = _sessions.Find(request.Id) ?? _sessions.TryOpen(request.Id, _clients)!;
-        if (_ledger?.DependsOnProgram(request) == true)
-            return ExecuteAsRead(request, session);
-        _executor.Begin(request, _ledger);
-        if (Endorsed.Includes(request))
-        {
-            _executor.Apply(request, context, calls, EndorsedService.Applier, EndorsedTable);
-        }
-        else
-        {
-            var (member, size) = (context.Quota?.MemberOf(context.Client), ApplicationSize);
-            _executor.Run(batch, request, context with { Member = member });
-            _growth.Add(member, ApplicationSize - size);
-        }
-
-        var results = _executor.End(out var work);
-        var reply = new CachedReply(request.Id.Number, context.Sequence, request.ComputeDigest(), results);
-        _sessions.Record(session, reply);
-        work += _sessions.WorkDone - sessionWork;
-        _workInBatch[request.Id.Client] = _workInBatch.GetValueOrDefault(request.Id.Client) + work;
-        if ((_uncommittedWork += work) > _options.MaxClientWork / 16)
-        {
-            Commit(); // so that ChangedWeight includes these changes when the next request is checked
-            _uncommittedWork = 0;
-        }
-
-        return reply;
-    }
-
-    /// <summary>
-    /// Answers an ordered read whose results depend on the application's build. A replay may use another build, so
-    /// neither the results nor their cost enter the state: the session keeps no results, the ledger gets no entry, and
-    /// the request uses up its client's work in this batch.
-    /// </summary>
-    private CachedReply ExecuteAsRead(Request request, Session session)
-    {
-        var results = Query(request.Id.Client, request.Operations, out _) ?? throw new DamagedStateException();
-        var reply = new CachedReply(request.Id.Number, LastExecuted, request.ComputeDigest(), Results: null);
-        _sessions.Record(session, reply);
-        _workInBatch[request.Id.Client] = _options.MaxClientWork;
-        return reply with { Results = results };
-    }
-
-    private WorkloadKind WorkloadOf(Request request) =>
-        IsPoll(request.Operations[0]) && request.Operations.All(IsPoll)
-            ? WorkloadKind.ScheduledWork
-            : WorkloadKind.Request;
-
-    private bool IsPoll(ReadOnlyMemory<byte> operation) =>
-        FindService(operation)?.IsPoll(ServiceAddress.Remove(operation, _services.Length).Span) == true;
-
-    private IReplicatedService? FindService(ReadOnlyMemory<byte> operation) =>
+    internal IReplicatedService? FindService(ReadOnlyMemory<byte> operation) =>
         (_services.Length == 1 ? 0 : ServiceAddress.Find(operation.Span, _services.Length)) is { } index
             ? _services[index]
             : null;

@@ -109,7 +109,7 @@ internal sealed class HostileCluster
     private Reply Execute(Request request)
     {
         var draft = BatchEncoding.Encode(_run.Time.Now.Plus(DrawSkew()), [request]);
-        var trial = _state.TryCreateTrial(draft)!;
+        var trial = _state.Trials.TryCreate(draft)!;
         trial.Run(monitor: null);
         var endorsed = trial.Endorse(default);
         var batch = BatchEncoding.Encode(draft, new(endorsed.Endorsement.Base, endorsed.Outcomes, false, []));

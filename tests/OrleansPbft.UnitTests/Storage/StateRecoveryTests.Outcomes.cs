@@ -93,7 +93,7 @@ public sealed partial class StateRecoveryTests
     {
         var sequence = _state.LastExecuted.Next;
         var draft = Propose(sequence.Value, Put((int)sequence.Value)).Batch;
-        var trial = _state.TryCreateTrial(draft)!;
+        var trial = _state.Trials.TryCreate(draft)!;
         trial.Run(monitor: null);
         var tried = Assert.Single(trial.Endorse(default).Calls.ToArray());
         var firstSender = Founded.Current.ReplicaOf(signers[^1])!.Value.Index - signers.Length + 1;

@@ -166,7 +166,7 @@ public sealed class EndorserTests : DraftTestBase
             MaxResultBytes = 1024,
         };
         var state = new ReplicatedState(options, default, new RandomRowService(static () => new byte[1000]));
-        var trial = state.TryCreateTrial(DraftOf(1, Make.Request(1, operations: ["a", "b", "c"])).Batch)!;
+        var trial = state.Trials.TryCreate(DraftOf(1, Make.Request(1, operations: ["a", "b", "c"])).Batch)!;
 
         trial.Run(monitor: null);
 

@@ -165,9 +165,11 @@ internal sealed class FederationUnderTest
         if (service == IConfigurationService.ServiceName)
             return Configure(operation);
         var addressed = ServiceAddress.Add(operation, Array.IndexOf(_services, service), _services.Length);
-        var results = isOrdered
-            ? Execute(client, addressed, isEndorsed: service == GrainCall.Service)
-            : _state.RunAlone(addressed.Span, new(client, default, default, 0, 0), isRead: true);
+        var (isEndorsed, reader) = (service == GrainCall.Service, new OperationContext(client, default, default, 0, 0));
+        var results =
+            isOrdered ? Execute(client, addressed, isEndorsed)
+            : isEndorsed ? _state.RunAlone(addressed.Span, reader, isRead: true)
+            : _state.RunBuiltIn(addressed.Span, reader, isRead: true);
         Assert.True(OperationResults.TryRead(results, out var read));
         return read.Single();
     }

@@ -5,11 +5,10 @@ namespace OrleansPbft.Core;
 /// batch's execution both use these rules, so that every request with an outcome is also executed. No method changes
 /// the state.
 /// </summary>
-/// <param name="clients">Null if all clients are served.</param>
-internal readonly struct RequestAdmission(ReplicatedState state, SessionTable sessions, IClientList? clients)
+internal readonly struct RequestAdmission(ReplicatedState state)
 {
     private readonly ProtocolOptions _options = state.Options;
-    private readonly SessionTable _sessions = sessions;
+    private readonly SessionTable _sessions = state.SessionTable;
 
     private Instant LastTimestamp => state.LastTimestamp;
 
@@ -65,7 +64,7 @@ internal readonly struct RequestAdmission(ReplicatedState state, SessionTable se
             return Reply.Refuse(request, view, ReplyStatus.AboveWindow, default, self);
 
         var mayRun = state.IsProgramAgreed || request.Operations.All(IsForConfiguration);
-        return mayRun && (session is not null || _sessions.HasRoom(request.Id, clients, opening))
+        return mayRun && (session is not null || _sessions.HasRoom(request.Id, state.Clients, opening))
             ? null
             : Reply.Refuse(request, view, ReplyStatus.Busy, RetryHint.Encode(_options.RequestTimeout / 2), self);
     }

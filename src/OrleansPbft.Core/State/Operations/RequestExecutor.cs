@@ -6,15 +6,10 @@ namespace OrleansPbft.Core;
 /// Executes the operations of one admitted request at a time, records them in the ledger, and builds their results.
 /// Call <see cref="Begin"/>, then <see cref="Run"/> or <see cref="Apply"/>, and then <see cref="End"/>.
 /// </summary>
-/// <param name="requireState">Throws if a damaged row was read, so that no wrong result is recorded.</param>
-internal sealed class RequestExecutor(
-    ProtocolOptions options,
-    IReplicatedService[] services,
-    OperationFailureHandler onFailed,
-    Action requireState
-)
+internal sealed class RequestExecutor(ReplicatedState state)
 {
-    private readonly OperationRunner _runner = new(options, services, onFailed);
+    private readonly OperationRunner _runner = new(state.Options, [.. state.Services], state.ReportFailure);
+    private readonly IReplicatedService[] _services = [.. state.Services];
     private readonly ArrayBufferWriter<byte> _value = new();
     private ILedger? _ledger;
     private long? _firstLedgerIndex;
@@ -46,14 +41,9 @@ internal sealed class RequestExecutor(
     }
 
     /// <summary>Applies a request's outcomes. No code of the application runs.</summary>
-    public void Apply(
-        Request request,
-        in OperationContext first,
-        SettledCalls calls,
-        IOutcomeApplier applier,
-        TableBuffer table
-    )
+    public void Apply(Request request, in OperationContext first, SettledCalls calls)
     {
+        var applier = state.EndorsedService.Applier;
         var hasEnded = false;
         for (var i = 0; i < request.Operations.Length; i++)
         {
@@ -61,11 +51,11 @@ internal sealed class RequestExecutor(
             if (calls.HasOutcome(context.Position))
             {
                 Invariant.Require(!hasEnded, "a trial that skips a call skips the rest of its request");
-                ApplyOutcome(context, calls, applier, table);
+                ApplyOutcome(context, calls, applier);
             }
             else if (!hasEnded && calls.FailureAt(context.Position) is { } failure)
             {
-                applier.OnDiscarded(ServiceAddress.Remove(request.Operations[i], services.Length).Span, context);
+                applier.OnDiscarded(ServiceAddress.Remove(request.Operations[i], _services.Length).Span, context);
                 _runner.Results.Add(failure, []);
             }
             else
@@ -78,22 +68,17 @@ internal sealed class RequestExecutor(
         }
     }
 
-    private void ApplyOutcome(
-        in OperationContext context,
-        SettledCalls calls,
-        IOutcomeApplier applier,
-        TableBuffer table
-    )
+    private void ApplyOutcome(in OperationContext context, SettledCalls calls, IOutcomeApplier applier)
     {
-        var state = applier.State;
-        state.CommitTo(table);
+        var (rows, table) = (applier.State, state.EndorsedTable);
+        rows.CommitTo(table);
         TriedCall? own = context.Position < calls.Own.Length ? calls.Own.Span[context.Position] : null;
         var outcome = CallOutcome.Read(calls.Outcomes[context.Position], maxRows: own is null ? int.MaxValue : 0);
         var changes = own?.Changes ?? outcome.Expand(table, _value);
         foreach (var change in changes)
             table.Replace(change);
         table.Header = [.. outcome.Header.Span];
-        state.Rebase(table);
+        rows.Rebase(table);
         applier.OnApplied(context, changes, outcome.Notes, own?.Trace);
         _runner.Results.Add(outcome.Result.Status, outcome.Result.Data.Span);
     }
@@ -101,7 +86,7 @@ internal sealed class RequestExecutor(
     /// <summary>Gives the ledger the operation whose result was just added, unless that operation has not begun.</summary>
     private void Record(ReadOnlySpan<byte> operation, in OperationContext context)
     {
-        requireState();
+        state.Damage.RequireState(); // so that no wrong result is recorded
         if (_ledger is null)
             return;
         var result = _runner.Results.Last;
@@ -114,5 +99,5 @@ internal sealed class RequestExecutor(
 
     private bool WasPrivileged(ReadOnlySpan<byte> lastOperation) =>
         _runner.Results.Last.Status == ExecutionStatus.Done
-        && services[ServiceAddress.Take(ref lastOperation, services.Length)].WasLastPrivileged;
+        && _services[ServiceAddress.Take(ref lastOperation, _services.Length)].WasLastPrivileged;
 }
