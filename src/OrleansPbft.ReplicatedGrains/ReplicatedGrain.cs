@@ -176,9 +176,7 @@ public abstract class ReplicatedGrain : IGrainBase
                 $"{GetType().Name} registers a reminder, so it must implement {nameof(IRemindable)}."
             );
         var reminder = Reminder.Create(Activation.Path, reminderName, Transaction.Timestamp, dueTime, period);
-        Transaction
-            .ChangeReminders(Key.Length + reminderName.Length)
-            .Set(reminder with { Origin = Transaction.Origin });
+        Transaction.ChangeWork(Key.Length + reminderName.Length).Add(reminder with { Origin = Transaction.Origin });
         return Task.FromResult<IGrainReminder>(new ReminderHandle(reminderName));
     }
 
@@ -190,7 +188,7 @@ public abstract class ReplicatedGrain : IGrainBase
     {
         ArgumentNullException.ThrowIfNull(reminder);
         Transaction
-            .ChangeReminders(Key.Length + reminder.ReminderName.Length)
+            .ChangeWork(Key.Length + reminder.ReminderName.Length)
             .Cancel(Activation.Path, reminder.ReminderName);
         return Task.CompletedTask;
     }
@@ -203,7 +201,7 @@ public abstract class ReplicatedGrain : IGrainBase
         ArgumentNullException.ThrowIfNull(reminderName);
         GrainMeter.Charge(GrainPrices.StepsPerLookup + Key.Length + reminderName.Length);
         return Task.FromResult<IGrainReminder?>(
-            new Reminders(Transaction.State).Has(Activation.Path, reminderName)
+            new WorkStore(Transaction.State).Has(Activation.Path, reminderName)
                 ? new ReminderHandle(reminderName)
                 : null
         );
@@ -213,7 +211,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <returns>The handles of the reminders, sorted by name.</returns>
     public Task<List<IGrainReminder>> GetReminders() =>
         Task.FromResult<List<IGrainReminder>>([
-            .. new Reminders(Transaction.State)
+            .. new WorkStore(Transaction.State)
                 .NamesOf(Activation.Path)
                 .Select(static name => new ReminderHandle(name)),
         ]);

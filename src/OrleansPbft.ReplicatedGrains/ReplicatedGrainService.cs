@@ -42,7 +42,7 @@ internal sealed class ReplicatedGrainService(
     public const string TableName = ExportedEntry.GrainsTable;
 
     private readonly GrainOutcomeApplier _applier = new(new(), clock, observer, GrainFeatures.Rows, state =>
-        GrainFeatures.ForBatches(state, classes, observer)
+        GrainFeatures.ForBatches(new(state, classes, observer))
     );
 
     public string Name => TableName;
@@ -81,9 +81,9 @@ internal sealed class ReplicatedGrainService(
 
     public IReadOnlyDictionary<string, int> Waiting => Feature<OutboxBacklog>().Waiting;
 
-    public WaitingWork? OldestWork => _applier.OldestWork;
+    public WaitingWork? OldestWork => Feature<WorkBacklog>().Oldest;
 
-    public WaitingWork? OldestHeld => Feature<HeldBacklog>().Oldest;
+    public WaitingWork? OldestHeld => Feature<WorkBacklog>().OldestHeld;
 
     public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
@@ -165,7 +165,7 @@ internal sealed class ReplicatedGrainService(
         var copy = new ReplicatedGrainService(classes) { Members = Members };
         if (Values.FindBytes($"{path}") is { } record)
             copy.Values.PutBytes($"{path}", record.Span);
-        _ = new Reminders(Values).FindWorkOf(path, copy.Values);
+        _ = new WorkStore(Values).FindWorkOf(path, copy.Values);
         return copy;
     }
 

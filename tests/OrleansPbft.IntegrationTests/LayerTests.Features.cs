@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using Microsoft.Extensions.DependencyInjection;
 using Mono.Cecil;
 using Mono.Cecil.Rocks;
 using OrleansPbft.ReplicatedGrains;
@@ -90,18 +91,66 @@ public sealed partial class LayerTests
         Assert.Empty(expected.Except(actual));
     }
 
+    [Fact]
+    public void The_register_names_each_feature_once_and_nothing_else_of_its_folder()
+    {
+        var named = NameInCode()
+            .Matches(File.ReadAllText(Path.Combine(Runtime, "Features", "GrainFeatures.cs")))
+            .Select(static match => match.Groups[1].Value)
+            .ToArray();
+        var registered = GrainFeatures.ForCalls().Select(static feature => feature.GetType().Name).ToArray();
+
+        Assert.Equal(SubclassesOf<CallFeature>(), registered.Order());
+        Assert.All(Features, feature =>
+        {
+            var declared = Directory
+                .GetFiles(Path.Combine(Runtime, "Features", feature.Name))
+                .SelectMany(static file => Declaration().Matches(File.ReadAllText(file)))
+                .Select(static type => type.Groups[1].Value);
+            Assert.Contains(Assert.Single(named, declared.Contains), registered);
+        });
+    }
+
+    /// <summary>A row's version counts the writes before it, so another order of the writers needs a new FormatVersion.</summary>
+    [Fact]
+    public void The_register_creates_each_half_that_runs_after_ordering_in_this_order()
+    {
+        var classes = new GrainClasses([], new ServiceCollection().BuildServiceProvider());
+        var applier = (GrainOutcomeApplier)new ReplicatedGrainService(classes).Applier;
+
+        var created = applier.Features.Select(static feature => feature.GetType().Name).ToArray();
+
+        Assert.Equal(SubclassesOf<BatchFeature>(), created.Order());
+        string[] writers = ["CallIdSweeper", "OutboxBacklog", "EventEraser", "HistorySweeper", "WorkBacklog"];
+        Assert.Equal(writers, created.Intersect(writers));
+    }
+
+    [Fact]
+    public void The_runner_of_calls_uses_only_the_entry_to_scheduling_and_nothing_of_upgrades()
+    {
+        var folders = FoldersOfTypes("ReplicatedGrains");
+
+        Assert.Equal(
+            [nameof(ReminderClock), nameof(WorkRunner), nameof(WorkScheduler)],
+            from use in UsesAmong("ReplicatedGrains", folders)
+            where use.User == nameof(GrainRunner) && folders[use.Used] is "Scheduling" or "Upgrades"
+            orderby use.Used
+            select use.Used
+        );
+    }
+
     /// <summary>A change of what these types write needs a new FormatVersion. So does a change of the codecs of records.</summary>
     [Fact]
     public void Only_these_types_run_after_ordering()
     {
         const string Expected = """
             BatchFeature CallIdSweeper ClassPeriod ClientDirectory EventEraser EventErasure EventLog EventSegment
-            EventSegments FairQueue GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan HeldBacklog
+            EventSegments FairQueue GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan
             HeldHead HeldWork HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog
             IndexDrop IndexFill IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan
             OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder
-            ReminderClock Reminders ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem
-            StreamPath Subscriptions UpgradePoll WorkOrigin WorkScheduler
+            ReminderClock ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem
+            StreamPath Subscriptions UpgradePoll WorkBacklog WorkOrigin WorkScheduler WorkStore
             """;
         using var module = Read("ReplicatedGrains");
         var folders = FoldersOfTypes("ReplicatedGrains");
@@ -147,6 +196,12 @@ public sealed partial class LayerTests
             }
         }
     }
+
+    private static IEnumerable<string> SubclassesOf<T>() =>
+        from type in typeof(T).Assembly.GetTypes()
+        where type.IsSubclassOf(typeof(T))
+        orderby type.Name
+        select type.Name;
 
     /// <summary>Lists the features of which some files name a type, without the feature that has those files.</summary>
     private static string FeaturesNamedIn(params string[] files)

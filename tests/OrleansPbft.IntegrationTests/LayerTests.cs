@@ -15,15 +15,11 @@ public sealed partial class LayerTests
     /// <summary>The projects that each project may use, and its folders from the lowest to the highest.</summary>
     /// <remarks>
     /// A folder may use those before it, and those in its group between two bars. A dot stands for the files that are in
-    /// no folder. Subfolders count as their folder.
+    /// no folder. Subfolders count as their folder. With null, <see cref="Dependencies"/> has the folders.
     /// </remarks>
-    private static readonly Dictionary<string, (string Projects, string Folders)> Layers = new()
+    private static readonly Dictionary<string, (string Projects, string? Folders)> Layers = new()
     {
-        ["Core"] = (
-            "",
-            "Primitives | . Agreement Checkpoints Clients Encoding Endorsement Execution Messages Ordering Pacemaker "
-                + "Quorums Requests Scheduling State Synchronization"
-        ),
+        ["Core"] = ("", null),
         ["Security"] = ("Core", "Files | . | Keys | Signatures | SessionKeys | Envelopes"),
         ["Services"] = ("Core Security", ". | KeyValue | Configuration | Clients | Ledger"),
         ["Client"] = (
@@ -31,21 +27,13 @@ public sealed partial class LayerTests
             "Sockets | . Connections Grains Ledger Requests Telemetry | Configuration"
         ),
         ["Gateway"] = (Client, "."),
-        ["ReplicatedGrains"] = (
-            $"{Client} Gateway",
-            ". Applier Calls Classes CompilerServices Execution Features Roles Scheduling Serialization "
-                + "Storage Upgrades | Testing"
-        ),
+        ["ReplicatedGrains"] = ($"{Client} Gateway", null),
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["AspNetCore"] = (Client, "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),
         ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
-        ["Server"] = (
-            $"{Client} Gateway AspNetCore Admin Storage Node",
-            "Transport | Options | . Clients Epochs Federation Grains LocalCluster OrleansCluster Replicas "
-                + "Routing Upgrades | Health | HttpApi | Dashboard | Hosting"
-        ),
+        ["Server"] = ($"{Client} Gateway AspNetCore Admin Storage Node", null),
         ["Server.ReplicatedGrains"] = (
             $"{Client} Gateway ReplicatedGrains AspNetCore Admin Node Server",
             "Clients Replicas Upgrades | HttpApi | ."
@@ -53,6 +41,8 @@ public sealed partial class LayerTests
     };
 
     public static TheoryData<string> Projects => [.. Layers.Keys];
+
+    public static TheoryData<string> ProjectsWithOrderedFolders => [.. Layers.Keys.Except(Dependencies.Keys)];
 
     [Fact]
     public void Every_project_is_a_layer_except_the_weaver() =>
@@ -89,24 +79,17 @@ public sealed partial class LayerTests
     }
 
     [Theory]
-    [MemberData(nameof(Projects))]
+    [MemberData(nameof(ProjectsWithOrderedFolders))]
     public void A_folder_uses_only_folders_below_it(string project)
     {
         var heights = Layers[project]
-            .Folders.Split(" | ")
+            .Folders!.Split(" | ")
             .SelectMany(static (group, height) => group.Split(' ').Select(folder => (folder, height)))
             .ToDictionary();
         var folders = FoldersOfTypes(project);
         Assert.Equal(heights.Keys.Order(), folders.Values.Distinct().Order());
-        using var module = Read(project);
 
-        var uses = (
-            from user in module.Types
-            where folders.ContainsKey(NameOf(user))
-            from used in TypesUsedBy(user)
-            where used.Scope == module && folders.ContainsKey(NameOf(used))
-            select (User: NameOf(user), Used: NameOf(used))
-        ).ToHashSet();
+        var uses = UsesAmong(project, folders);
 
         Assert.Contains(uses, use => heights.Count == 1 || heights[folders[use.Used]] < heights[folders[use.User]]);
         var upward = uses.Where(use => heights[folders[use.Used]] > heights[folders[use.User]])
@@ -167,16 +150,32 @@ public sealed partial class LayerTests
             .AssemblyReferences.Select(static reference => reference.Name)
             .Where(name => name.StartsWith(prefix, StringComparison.Ordinal));
 
+    /// <summary>Lists which of these types of a project use each other in the compiled code.</summary>
+    private static HashSet<(string User, string Used)> UsesAmong(string project, Dictionary<string, string> folders)
+    {
+        using var module = Read(project);
+        return
+        [
+            .. from user in module.Types
+            where folders.ContainsKey(NameOf(user))
+            from used in TypesUsedBy(user)
+            where used.Scope == module && folders.ContainsKey(NameOf(used))
+            select (NameOf(user), NameOf(used)),
+        ];
+    }
+
     /// <summary>Gets the folder of each top-level type in the source. A partial class counts as in its first folder.</summary>
-    private static Dictionary<string, string> FoldersOfTypes(string project)
+    /// <param name="withSubfolders">True to tell subfolders apart, except those of features, which have their own tests.</param>
+    private static Dictionary<string, string> FoldersOfTypes(string project, bool withSubfolders = false)
     {
         var root = Path.Combine(Repository.Root, "src", $"OrleansPbft.{project}");
         var folders = new Dictionary<string, string>();
         foreach (var file in Directory.EnumerateFiles(root, "*.cs", SearchOption.AllDirectories).Order())
         {
-            var folder = Path.GetRelativePath(root, Path.GetDirectoryName(file)!).Split(Path.DirectorySeparatorChar)[0];
-            if (folder is "bin" or "obj")
+            var parts = Path.GetRelativePath(root, Path.GetDirectoryName(file)!).Split(Path.DirectorySeparatorChar);
+            if (parts[0] is "bin" or "obj")
                 continue;
+            var folder = withSubfolders && parts[0] != "Features" ? string.Join('/', parts) : parts[0];
             foreach (Match declaration in Declaration().Matches(File.ReadAllText(file)))
                 folders.TryAdd(declaration.Groups[1].Value, folder);
         }

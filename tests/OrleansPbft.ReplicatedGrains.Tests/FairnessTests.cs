@@ -157,7 +157,7 @@ public sealed class FairnessTests : LogbookRig
 
         RunScheduledAfter(seconds: 10);
 
-        var scheduled = new Reminders(Grains.Service.Values);
+        var scheduled = new WorkStore(Grains.Service.Values);
         var item = Assert.Single(scheduled.All);
         Assert.Equal(2, item.Postponements);
         Assert.True(scheduled.Lanes.IsSuspect(Lane.Of(item with { Postponements = 0 })));

@@ -577,7 +577,7 @@ public sealed class HangingCallTests : IDisposable
 
     private ServiceJob JobOf(Way way)
     {
-        if (way == Way.Poll && new Reminders(_service.Values).FirstDue is null)
+        if (way == Way.Poll && new WorkStore(_service.Values).FirstDue is null)
             ScheduleHang();
         return way == Way.Read ? ReadOf(MayHang("a")) : TrialOf(way == Way.Poll ? GrainCall.Remind : MayHang("a"));
     }

@@ -157,7 +157,7 @@ public abstract class LogbookRig
 
     private protected ExecutedGrains Grains { get; }
 
-    private protected IEnumerable<ScheduledWork> Scheduled => new Reminders(Grains.Service.Values).All;
+    private protected IEnumerable<ScheduledWork> Scheduled => new WorkStore(Grains.Service.Values).All;
 
     private protected static Client.GrainCall CallOf(string key, string method, params object[] arguments) =>
         ExecutedGrains.CallOf<Logbook>(method, arguments) with

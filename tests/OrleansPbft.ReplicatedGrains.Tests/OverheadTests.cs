@@ -30,7 +30,7 @@ public sealed class OverheadTests
         const int MaxFailuresInRequest = Work.OfClientInBatch / GrainPrices.StepsPerFailure;
         Call(nameof(IOverheadGrain.FailLater), Calls);
         var polls = Enumerable.Repeat(GrainCall.Remind.Encode(), Calls);
-        var scheduled = new Reminders(_grains.Service.Values);
+        var scheduled = new WorkStore(_grains.Service.Values);
 
         Assert.Equal(ExecutionStatus.NotExecuted, _grains.Submit(new(2), polls)[^1].Status);
         Assert.InRange(_grains.Steps, Work.OfClientInBatch, Work.OfClientInBatch + (2 * GrainPrices.StepsPerFailure));

@@ -98,7 +98,7 @@ public sealed class RuntimeInvariantTests
     {
         var now = Instant.Of(new DateTimeOffset(2030, 1, 1, 0, 0, 0, TimeSpan.Zero));
         var state = _grains.Service.Values;
-        var scheduled = new Reminders(state);
+        var scheduled = new WorkStore(state);
         var empty = state.Save();
         var length = ServiceState.MaxBytes - (16 << 10);
         for (var step = 8 << 10; step > 0; step /= 2)

@@ -618,7 +618,7 @@ public sealed partial class SchemaTests : IDisposable
         {
             old.Time += TimeSpan.FromMinutes(1);
             service.Apply(GrainCall.Remind.Encode(), NextCallAfter(old));
-            Assert.Equal(polls, Assert.Single(new Reminders(service.Values).All).Hold!.Attempts);
+            Assert.Equal(polls, Assert.Single(new WorkStore(service.Values).All).Hold!.Attempts);
         }
 
         remedied.Import(TestReplica.Export(service.State), "*");

@@ -41,7 +41,7 @@ public sealed class StoredStateTests
         var none = new GrainClasses([], new ServiceCollection().BuildServiceProvider());
         var old = new ReplicatedGrainService(none);
         old.Values.PutBytes("Box/alice", Services.StoredForm.FromJson(Encoding.UTF8.GetBytes(Stored)));
-        new Reminders(old.Values).Set(new("Clock", "hall", "ring", Due: 1, First: 1, Period: 0));
+        new WorkStore(old.Values).Add(new Reminder("Clock", "hall", "ring", Due: 1, First: 1, Period: 0));
 
         Assert.Equal(
             [

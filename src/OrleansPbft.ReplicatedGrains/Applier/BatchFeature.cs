@@ -1,6 +1,10 @@
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>What a <see cref="BatchFeature"/> is made from. The classes may influence only its reports.</summary>
+internal sealed record BatchContext(ServiceState State, GrainClasses Classes, IGrainServiceObserver? Observer = null);
 
 /// <summary>The part of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
 /// <remarks>

@@ -30,7 +30,6 @@ internal sealed class GrainOutcomeApplier(
     private bool _hasAllChanged;
     private Instant _lastCalledAt;
     private OperationEffects _batchEffects; // of the operations that the current batch has applied so far
-    private volatile WaitingWork? _oldestWork;
 
     public StateTable State => store.State;
 
@@ -50,8 +49,6 @@ internal sealed class GrainOutcomeApplier(
     /// <summary>The members of the current epoch.</summary>
     public MemberKeys Members { get; set; } = MemberKeys.None;
 
-    public WaitingWork? OldestWork => _oldestWork;
-
     /// <summary>True if the last call has changed more than the stored results of calls with ids.</summary>
     public bool WasLastPrivileged { get; private set; }
 
@@ -59,8 +56,7 @@ internal sealed class GrainOutcomeApplier(
     public string? LastDiscarded { get; private set; }
 
     /// <summary>When the next poll is needed, in microseconds of agreed time; null if nothing is scheduled.</summary>
-    private long? NextDue =>
-        Features.Select(feature => feature.NextDue(Members)).Append(new Reminders(Values).FirstDue).Min();
+    private long? NextDue => Features.Min(feature => feature.NextDue(Members));
 
     /// <inheritdoc cref="IReplicatedService.Restore"/>
     public bool Restore(StateTable state)
@@ -77,7 +73,6 @@ internal sealed class GrainOutcomeApplier(
 
         _hasAllChanged = true;
         _batchEffects = OperationEffects.None;
-        _oldestWork = new Reminders(Values).Oldest;
         clock?.OnScheduled(store.MayHaveHidden ? 0 : NextDue);
         return true;
     }
@@ -111,7 +106,7 @@ internal sealed class GrainOutcomeApplier(
         LastDiscarded = $"{work.Path}.{work.Name}";
         if (scheduler.Discard(work))
             observer?.OnFailed(
-                $"The {work.Describe()} {LastDiscarded}",
+                work.Title(),
                 new OperationRejectedException(
                     "The replicas did not agree on its outcome, or could not finish it. It changed nothing, and is tried again later."
                 )
@@ -152,8 +147,6 @@ internal sealed class GrainOutcomeApplier(
             clock?.OnScheduled(NextDue);
         }
 
-        if ((_batchEffects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
-            _oldestWork = new Reminders(Values).Oldest;
         _batchEffects = OperationEffects.None;
         if (store.MayHaveHidden)
             clock?.OnScheduled(_lastCalledAt.Microseconds);

@@ -4,7 +4,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Requests polls until <see cref="CallFeature.Reconcile"/> has adapted the state to new classes.</summary>
 /// <remarks>No call might trigger that. This feature writes nothing, so it may inspect the classes.</remarks>
-/// <param name="isOutdated">Tells whether the state needs such a poll, given the approved removals.</param>
+/// <param name="isOutdated">Asks each <see cref="CallFeature.IsOutdated"/>, with the approved removals.</param>
 internal sealed class UpgradePoll(Func<RemovalConsent, bool> isOutdated) : BatchFeature
 {
     private bool _mayBeOutdated = true; // a state that has fitted the classes does so until the table is replaced

@@ -120,7 +120,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
     {
         var path = Path;
         var stored = transaction.State.FindBytes(path.ToString());
-        var work = new Reminders(transaction.State).FindWorkOf(path);
+        var work = new WorkStore(transaction.State).FindWorkOf(path);
         if (stored is null && work is null)
             return Write<object?>(null);
         if (grain.Version > 0 && work is { Held: [_, ..] held } && grain.FindMigration(new(stored)) is { } migration)

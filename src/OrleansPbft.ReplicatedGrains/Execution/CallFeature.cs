@@ -8,7 +8,13 @@ namespace OrleansPbft.ReplicatedGrains;
 internal abstract class CallFeature
 {
     /// <summary>The kinds of rows that the feature owns.</summary>
-    public abstract RowKind[] Rows { get; }
+    public virtual RowKind[] Rows => [];
+
+    /// <summary>Creates the part of the feature that runs after ordering; null if it has none.</summary>
+    public virtual BatchFeature? ForBatches(BatchContext context) => null;
+
+    /// <summary>True if <see cref="Reconcile"/> has work that must not wait for a call. It writes and caches nothing.</summary>
+    public virtual bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) => false;
 
     /// <summary>Fits the feature's rows to the classes, before the first ordered calls of a version. No grain runs.</summary>
     /// <remarks>

@@ -315,8 +315,8 @@ internal sealed class GrainActivation
             Class.RestoreRetiredMembers(Record, _unmigrated!);
         if (_isDeleted)
         {
-            foreach (var name in new Reminders(Transaction.State).NamesOf(Path).ToArray())
-                Transaction.ChangeReminders(name.Length).Cancel(Path, name);
+            foreach (var name in new WorkStore(Transaction.State).NamesOf(Path).ToArray())
+                Transaction.ChangeWork(name.Length).Cancel(Path, name);
             foreach (var feature in Transaction.Features)
                 feature.OnDeleting(this);
         }

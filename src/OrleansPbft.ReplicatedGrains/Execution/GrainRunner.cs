@@ -7,16 +7,13 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Runs grain calls. Each call from outside, and each item of scheduled work, is one <see cref="GrainTransaction"/> with
+/// Runs grain calls, and passes polls to the <see cref="WorkRunner"/>. Each call is one <see cref="GrainTransaction"/> with
 /// one outcome. Between two calls the runner keeps only the snapshot's writes, and caches that change no result.
 /// </summary>
 /// <param name="getSettings">Called once for each snapshot.</param>
 internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options, Func<GrainSettings> getSettings)
     : ICallRunner
 {
-    private static readonly byte[] True = [.. "true"u8];
-    private static readonly byte[] False = [.. "false"u8];
-
     private readonly OrderedStore _store = new();
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
@@ -48,7 +45,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <inheritdoc cref="OrderedStore.Deleter"/>
     public void SetDeleter(string? member) => _store.Deleter = member;
 
-    private BatchFeature[] BatchFeatures => field ??= GrainFeatures.ForBatches(State, classes, observer: null);
+    private WorkRunner Polls => field ??= new(this);
 
     public void Open(StateTable snapshot)
     {
@@ -71,7 +68,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             if (context.Quota is { } quota && !WorkScheduler.IsPoll(operation))
                 ordered.ChargeTo(FindNamingMember(context.Client) ?? quota.MemberOf(context.Client));
             tried =
-                WorkScheduler.IsPoll(operation) ? RunScheduled(call, ordered)
+                WorkScheduler.IsPoll(operation) ? Polls.Run(call, ordered)
                 : SignedCall.IsToken(operation) ? RunSigned(call, operation)
                 : RunOrdered(call, ordered, GrainCall.Decode(operation));
         }
@@ -209,88 +206,6 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         }
     }
 
-    /// <summary>Runs the next due item. Any client may poll, so only the observer learns of the item's failure.</summary>
-    private TriedCall RunScheduled(RunningCall call, GrainOperation ordered)
-    {
-        const OperationEffects Ran =
-            OperationEffects.Polled | OperationEffects.RanScheduled | OperationEffects.Privileged;
-        Clock?.OnPollBegan();
-        // This poll runs no item, because the applier must find the item of a failed poll in the committed state.
-        if (Reconcile(call))
-        {
-            ordered.Effects = Ran;
-            return Complete(call, Done(True), name: default);
-        }
-
-        var scheduler = new WorkScheduler(State, BatchFeatures, Settings.Members, ordered.Context);
-        if (scheduler.FindNext() is not { } due)
-        {
-            var cleanup = scheduler.FindCleanup();
-            ordered.Effects = cleanup is null ? OperationEffects.Polled : Ran | cleanup();
-            var tried = Complete(call, Done(cleanup is null ? False : True), name: default);
-            return tried with { IsIdle = tried.Changes is [] };
-        }
-
-        ordered.ChargeTo(WorkOrigin.Parse(due.Origin)?.Member);
-        var work = scheduler.Take(due);
-        var taken = State.Save();
-        var effects = ordered.Effects = Ran | work.Effects;
-        if (
-            new RemovedTypes(State, classes).IsGone(work.Grain)
-            && Settings.Removals.Allows(RemovedTypes.NameOf(work.Grain))
-        )
-        {
-            if (work is QueuedWork) // its sender may still exist
-                Observer?.OnFailed(
-                    $"The {work.Describe()} {work.Path}.{work.Name}",
-                    new OperationRejectedException(
-                        $"It is given up, because an upgrade has removed the grain type {work.Grain}."
-                    )
-                );
-            return Complete(call, Done(True), (work.Path, work.Name));
-        }
-
-        if (new HeldWork(State).TryAppend(call, due, work))
-            return Complete(call, Done(True), (work.Path, work.Name));
-        try
-        {
-            if ((work as Reminder)?.AfterSuccess(ordered.Context.Timestamp) is { } next)
-                new Reminders(State).Set(next);
-            var quota = new GrainQuota(call);
-            call.WasAccepted = work is not Reminder;
-            call.InTransaction(caller: null, transaction => transaction.Run(work));
-            if (work is Reminder) // all other work was accepted earlier, so it is exempt from the quota
-                quota.Require();
-            return Complete(call, Done(True), (work.Path, work.Name));
-        }
-        catch (OperationRejectedException failure)
-        {
-            State.RollbackTo(taken);
-            var cause = FindHoldCause(call, work);
-            State.RollbackTo(taken); // reading arguments may have run constructors
-            call.Reset(effects);
-            call.Steps += GrainPrices.StepsPerFailure;
-            var error = ordered.OnFailed(failure);
-            var isGivenUp =
-                cause == HeldWork.Unreadable
-                && work.Hold is not null
-                && Settings.Removals.Allows(HeldWork.RemovalOf(work));
-            if (isGivenUp)
-                scheduler.GiveUp(work, error);
-            else if (cause is not null)
-                new HeldWork(State).Hold(call, due, work, cause);
-            else
-                scheduler.Fail(work, error);
-            // An index or a migration that is under way is not a fault, and a failed one is reported separately.
-            if (ordered.WaitsFor is null)
-                Observer?.OnFailed(
-                    $"The {work.Describe()} {work.Path}.{work.Name}{(isGivenUp ? ", which is given up," : "")}",
-                    failure
-                );
-            return Complete(call, Done(True), (work.Path, work.Name));
-        }
-    }
-
     /// <summary>The member whose domain has named a client. A relay is in the domain of its signers.</summary>
     private string? FindNamingMember(ClientId client) =>
         Settings.RoleAuthority is { HasDomains: true } authority
@@ -298,31 +213,18 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             : null;
 
     /// <summary>Fits the state to the classes, before a call can write. Returns false if it fits already.</summary>
-    private bool Reconcile(RunningCall call)
+    public bool Reconcile(RunningCall call)
     {
         if (_isReconciled)
             return false;
         var cost = State.Cost;
         foreach (var feature in Features)
             feature.Reconcile(call);
-        new RemovedTypes(State, classes).DeleteSome(call);
-        new HeldWork(State).Reconcile(call);
         call.WaiveCostSince(cost);
         _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
         _hasReconciled |= !_isReconciled;
         return call.HasReconciled = !_isReconciled;
     }
-
-    /// <summary>Names what failed work must wait for; null if it has failed by itself.</summary>
-    /// <remarks>Calls go on after the check of an upgrade, so that check cannot rule out work that this version cannot read.</remarks>
-    private string? FindHoldCause(RunningCall call, ScheduledWork work) =>
-        call.Ordered!.WaitsFor
-        ?? Features.Select(feature => feature.FindHoldCause(call)).OfType<string>().FirstOrDefault()
-        ?? call.InTransaction(caller: null, transaction =>
-            work.FindLoss(new(transaction, options)) is not null && work.WasReadable(transaction)
-                ? HeldWork.Unreadable
-                : null
-        );
 
     private static ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller) =>
         call.InTransaction(caller, transaction =>
@@ -345,7 +247,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
 
     /// <summary>Encodes the outcome of a call from its writes.</summary>
     /// <exception cref="OperationRejectedException">The outcome is too large.</exception>
-    private TriedCall Complete(RunningCall call, OperationResult result, (GrainPath Grain, string Method) name)
+    public TriedCall Complete(RunningCall call, OperationResult result, (GrainPath Grain, string Method) name)
     {
         foreach (var feature in Features)
             feature.AfterCall(call);

@@ -381,7 +381,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
     /// call may write, and charges a fixed cost plus one step for each of the <paramref name="chars"/> characters to
     /// store.
     /// </summary>
-    public Reminders ChangeReminders(int chars)
+    public WorkStore ChangeWork(int chars)
     {
         RequireWriter("change a reminder, a subscription or the outbox");
         Budget.Charge(GrainPrices.StepsPerRecord + chars);
@@ -463,7 +463,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
         Authorize(call); // fail now, while the sender can still see the error
         var (grain, key) = call.Path;
         ServiceState.RequireUnicode(key, "The key of a grain");
-        var scheduled = ChangeReminders(key.Length);
+        var scheduled = ChangeWork(key.Length);
         UseSchema(call.Class);
         scheduled.Add(
             new OneWayCall(

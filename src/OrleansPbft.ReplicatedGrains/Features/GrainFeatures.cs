@@ -10,17 +10,18 @@ internal static class GrainFeatures
         new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },
         GrainMetadata.Kind,
         .. ClientDirectory.Rows,
-        .. Reminders.Rows,
+        .. WorkStore.Rows,
         .. ForCalls().SelectMany(static feature => feature.Rows),
     ];
 
-    /// <summary>Creates the halves that run before ordering. Their order is that of their writes in an outcome.</summary>
+    /// <summary>Creates the halves that run before ordering. Both halves write in this order, so it is part of the format.</summary>
     /// <remarks>
     /// Streams and the feed answer for their logs before events do. The feed begins before a schema invalidates it. Owners
     /// see a history before it gets the call's entry.
     /// </remarks>
     public static CallFeature[] ForCalls() =>
         [
+            new CallIdFeature(),
             new IndexFeature(),
             new MigrationFeature(),
             new OutboxFeature(),
@@ -30,31 +31,20 @@ internal static class GrainFeatures
             new SchemaFeature(),
             new OwnerFeature(),
             new HistoryFeature(),
-            new CallIdFeature(),
+            new RemovedTypeFeature(),
+            new WorkFeature(),
         ];
 
-    /// <summary>Creates the halves that run after ordering, in the order of their writes.</summary>
-    public static BatchFeature[] ForBatches(
-        ServiceState state,
-        GrainClasses classes,
-        IGrainServiceObserver? observer
-    ) =>
+    /// <summary>Creates the halves that run after ordering.</summary>
+    public static BatchFeature[] ForBatches(BatchContext context)
+    {
+        var features = ForCalls();
+        return
         [
-            new CallIdSweeper(state),
-            new OutboxBacklog(state, observer),
-            new EventEraser(state),
-            new HistorySweeper(state),
-            new IndexBacklog(state, classes.Indexes),
-            new MigrationBacklog(state),
-            new HeldBacklog(state),
-            new UpgradePoll(removals =>
-                classes.Indexes.NeedsFill(state)
-                || classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan)
-                || new HeldWork(state).IsOutdated(classes, removals)
-                || RetentionChange.HasChanged(state, classes, removals)
-                || new RemovedTypes(state, classes).FindApproved(removals) is not null
-            ),
+            .. features.Select(feature => feature.ForBatches(context)).OfType<BatchFeature>(),
+            new UpgradePoll(removals => features.Any(one => one.IsOutdated(context.State, context.Classes, removals))),
         ];
+    }
 
     /// <summary>Finds the kind of a row; null for a grain's record, and for an unknown key.</summary>
     public static RowKind? KindOf(string key) => key is ['~', ..] ? Array.Find(Rows, kind => kind.Includes(key)) : null;

@@ -33,14 +33,16 @@ internal sealed class HeldWork(ServiceState state)
     /// <summary>The cause of work that the current classes cannot read.</summary>
     public const string Unreadable = "a build that can read it";
 
-    private const string BuildKey = "~held-by"; // a digest of the classes under which work was last held
+    /// <summary>The key of a digest of the classes under which work was last held.</summary>
+    public const string BuildKey = "~held-by";
+
     private const string WakeKey = "~wake"; // the first head that is still to be woken
     private const int MaxWokenBytes = 32 << 10;
     private const int MaxComparedHeads = 100;
 
     private static readonly ConditionalWeakTable<GrainClasses, string> Schemas = [];
 
-    private readonly Reminders _scheduled = new(state);
+    private readonly WorkStore _scheduled = new(state);
 
     public static RowKind[] Rows =>
         [new(Heads, OnImport.Rebuild), new(BuildKey, OnImport.Rebuild), new(WakeKey, OnImport.Rebuild)];
@@ -90,25 +92,12 @@ internal sealed class HeldWork(ServiceState state)
         _scheduled.Append(stored);
         if (!ReferenceEquals(stored, held) && stored.Hold!.Place == place) // the receiver may have no error handler
             call.Runner.Observer?.OnFailed(
-                $"The {work.Describe()} {work.Path}.{work.Name}",
+                work.Title(),
                 new OperationRejectedException(
                     $"The subscriber misses this item and the next ones, because there is no room to hold them while it waits for {first.Hold.Cause}. See 'pbft docs grain-calls held-work'."
                 )
             );
         return true;
-    }
-
-    /// <summary>True if work was held under other classes, or other approved removals.</summary>
-    public bool IsOutdated(GrainClasses classes, RemovalConsent removals) =>
-        state.Get<string>(BuildKey) is { } build && build != DigestOf(classes, removals);
-
-    /// <summary>Wakes held work after an upgrade.</summary>
-    public void Reconcile(RunningCall call)
-    {
-        if (!IsOutdated(call.Classes, call.Runner.Settings.Removals))
-            return;
-        state.Delete(BuildKey);
-        Wake(call.Ordered!);
     }
 
     /// <summary>Has the next polls try all held work again.</summary>
@@ -146,7 +135,7 @@ internal sealed class HeldWork(ServiceState state)
     }
 
     /// <summary>Digests what decides whether stored work can be read, or is given up. No code of the application runs.</summary>
-    private static string DigestOf(GrainClasses classes, RemovalConsent removals)
+    public static string DigestOf(GrainClasses classes, RemovalConsent removals)
     {
         var schemas = Schemas.GetValue(classes, static classes =>
             StoredRecords.DigestOf(
@@ -155,34 +144,4 @@ internal sealed class HeldWork(ServiceState state)
         );
         return StoredRecords.DigestOf(string.Join(',', removals.Names.Order(StringComparer.Ordinal).Prepend(schemas)));
     }
-}
-
-/// <summary>Wakes held work during scheduler polls, and reports held work to the operator.</summary>
-internal sealed class HeldBacklog(ServiceState state) : BatchFeature
-{
-    private readonly HeldWork _held = new(state);
-    private volatile WaitingWork? _oldest;
-
-    /// <inheritdoc cref="IBacklogSource.OldestHeld"/>
-    public WaitingWork? Oldest => _oldest;
-
-    public override void OnRestored() => _oldest = _held.Oldest;
-
-    public override OperationEffects EndBatch(OperationEffects effects, Instant now)
-    {
-        if ((effects & (OperationEffects.Polled | OperationEffects.Scheduled)) != 0)
-            OnRestored();
-        return OperationEffects.None;
-    }
-
-    public override long? NextDue(MemberKeys members) => _held.IsWaking ? 0 : null;
-
-    public override Func<OperationEffects>? FindCleanup(MemberKeys members, Instant now) =>
-        _held.IsWaking
-            ? () =>
-            {
-                _held.WakeSome(now);
-                return OperationEffects.None;
-            }
-            : null;
 }

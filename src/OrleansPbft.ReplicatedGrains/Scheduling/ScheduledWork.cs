@@ -61,6 +61,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>Names the kind of work, for error messages.</summary>
     public abstract string Describe();
 
+    /// <summary>Names this work in the report of its failure.</summary>
+    public string Title() => $"The {Describe()} {Path}.{Name}";
+
     /// <summary>The work that is scheduled when this work leaves its queue; null for none.</summary>
     public virtual ScheduledWork? FindSuccessor(ServiceState state) => null;
 
@@ -126,7 +129,7 @@ internal sealed record Reminder(
 
     public override string Method => nameof(IRemindable.ReceiveReminder);
 
-    public override string SortKey => Reminders.IdOf(Path, Name);
+    public override string SortKey => WorkStore.IdOf(Path, Name);
 
     /// <summary>False for values that <see cref="Create"/> cannot have made.</summary>
     public bool IsValid =>

@@ -12,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>
 /// A <see cref="Lane"/> queues the items that one client has caused for one grain method. Lanes are served round-robin,
 /// in <em>turns</em> of up to <see cref="FairQueue.ItemsPerTurn"/> items. Items that must stay in order first wait in a
-/// FIFO <em>channel</em> (<see cref="Reminders"/>), and only a channel's first item is in a lane. If the replicas reach
+/// FIFO <em>channel</em> (<see cref="WorkStore"/>), and only a channel's first item is in a lane. If the replicas reach
 /// no agreed outcome for an item, its lane is on <em>probation</em> until later items are agreed. An item that fails in
 /// that way during a probation is <em>postponed</em> to a separate lane. Both kinds of lane are <em>suspect</em>.
 /// </remarks>
@@ -30,7 +30,7 @@ internal sealed class WorkScheduler(
 
     private static readonly byte[] EncodedPoll = GrainCall.Remind.Encode();
 
-    private readonly Reminders _scheduled = new(state);
+    private readonly WorkStore _scheduled = new(state);
 
     private Instant Now => context.Timestamp;
 
@@ -64,18 +64,12 @@ internal sealed class WorkScheduler(
         return Dequeue(work);
     }
 
-    /// <summary>Schedules what follows a failure on which the replicas agree, such as a retry.</summary>
-    public void Fail(ScheduledWork taken, string error)
+    /// <summary>Schedules what follows a failure on which the replicas agree: a retry, a report, or nothing.</summary>
+    /// <remarks>Work in a channel keeps its <see cref="Hold"/>, so that it stays ahead of later work.</remarks>
+    public void Retry(ScheduledWork? work)
     {
-        if (taken.AfterFailure(Now, error) is { } retry)
-            Retry(retry);
-    }
-
-    /// <summary>Schedules the report, if any, of work that will never run.</summary>
-    public void GiveUp(ScheduledWork taken, string error)
-    {
-        if (taken.GiveUp(error) is { } report)
-            Retry(report);
+        if (work is not null)
+            _scheduled.Add(work with { Postponements = 0, Hold = work.Channel is null ? null : work.Hold }, Now);
     }
 
     /// <summary>Handles an item without an agreed outcome. Returns true if the item was postponed.</summary>
@@ -100,10 +94,6 @@ internal sealed class WorkScheduler(
             Postpone(failed, lane, probation.Failures);
         return probation is not null;
     }
-
-    /// <remarks>Work in a channel keeps its <see cref="Hold"/>, so that it stays ahead of later work.</remarks>
-    private void Retry(ScheduledWork work) =>
-        _scheduled.Add(work with { Postponements = 0, Hold = work.Channel is null ? null : work.Hold }, Now);
 
     private void EndTurn(Lane lane)
     {

@@ -80,7 +80,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         return EventLog
             .PublishersIn(values)
             .Select(log => new EventLog(values, log).Latest.Sequence.Value)
-            .Concat(new Reminders(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
+            .Concat(new WorkStore(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
             .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
             .DefaultIfEmpty()
             .Max();

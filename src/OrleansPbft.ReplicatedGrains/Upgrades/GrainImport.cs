@@ -150,7 +150,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             Retired = _retired,
         };
         var problem =
-            key.StartsWith(Reminders.ByTime, StringComparison.Ordinal)
+            key.StartsWith(WorkStore.ByTime, StringComparison.Ordinal)
                 ? StoredRecords.Decode<ScheduledWork>(entry.Value).FindLoss(check)
             : !key.StartsWith('~')
                 ? FindProblem(
@@ -199,7 +199,7 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             return null;
         var kind = GrainFeatures.KindOf(key);
         var type =
-            kind?.Prefix == Reminders.ByTime && IsOfType(value, "reminder")
+            kind?.Prefix == WorkStore.ByTime && IsOfType(value, "reminder")
                 ? Read<ScheduledWork>(value).Grain
                 : RemovedTypes.TypeOf(key, kind);
         return type is not null && new RemovedTypes(State, classes).IsGone(type) ? type : null;
@@ -238,15 +238,15 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             case { Prefix: ClientDirectory.Users }:
                 State.Put(key, true);
                 break;
-            case { Prefix: Reminders.ByTime }
+            case { Prefix: WorkStore.ByTime }
                 when IsOfType(value, "reminder") && Read<ScheduledWork>(value) is Reminder reminder:
-                new Reminders(State).Set(
+                new WorkStore(State).Add(
                     reminder.IsValid
                         ? reminder
                         : throw new InvalidDataException("The reminder's name or times are out of range.")
                 );
                 break;
-            case { Prefix: Reminders.ByTime } or { Import: OnImport.Refuse }:
+            case { Prefix: WorkStore.ByTime } or { Import: OnImport.Refuse }:
                 throw new InvalidDataException(
                     "The line contains work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."
                 );

@@ -65,7 +65,7 @@ internal sealed class RemovedTypes(ServiceState state, GrainClasses classes)
         for (var items = 0; items < MaxItemsPerStep; items++)
         {
             if (
-                new Reminders(state).TryCancelOneOf(type)
+                new WorkStore(state).TryCancelOneOf(type)
                 || Array.Exists(call.Runner.Features, feature => feature.TryDeleteOneOf(call, type))
             )
                 continue;

@@ -180,7 +180,7 @@ internal sealed class StoredStateCheck(
                 losses.Add(path.Name, $"{path}: {loss}");
         }
 
-        foreach (var work in new Reminders(values).All.SelectMany(check.WithSuccessors))
+        foreach (var work in new WorkStore(values).All.SelectMany(check.WithSuccessors))
         {
             if (work.FindLoss(check) is not { } loss)
                 continue;

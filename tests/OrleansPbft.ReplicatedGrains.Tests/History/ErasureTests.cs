@@ -134,7 +134,7 @@ public sealed class ErasureTests
         Assert.DoesNotContain(_grains.Service.Values.Keys(""), static key => key.Contains("Dossier"));
         // The stream's keys have the marker too.
         Assert.Equal([ILedger.ServiceName, "~event-last/", "~event/~changes/", "~event/~stream:"], SearchBackup());
-        Assert.Empty(new Reminders(_grains.Service.Values).All);
+        Assert.Empty(new WorkStore(_grains.Service.Values).All);
         Assert.Contains(
             "A removed grain type Dossier has published stream items",
             Assert.Single(_grains.UpgradeTo([], typeof(Dossier)).Service.Preview(_grains.Service.State).Losses)

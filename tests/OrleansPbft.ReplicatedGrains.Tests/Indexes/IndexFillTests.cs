@@ -187,7 +187,7 @@ public sealed class IndexFillTests
         var tester = Start<IndexedAsset>(old);
 
         tester.PollOnce();
-        Assert.Single(new Reminders(tester.Values).All, static work => work.Hold is not null);
+        Assert.Single(new WorkStore(tester.Values).All, static work => work.Hold is not null);
         tester.RunScheduledWork();
 
         Assert.Equal("counter", await tester.FindAsync(ValueRange.Of(("red", 2)), "Look"));
@@ -307,7 +307,7 @@ public sealed class IndexFillTests
         var plain = await StoreAsync<PlainAsset>(Enumerable.Repeat("ann", 150).Append("differ"));
         var filling = Start<ServiceAsset>(plain, owner => owner == "differ" ? $"{runs++}" : owner);
         Assert.Throws<ReplicasDisagreeException>(filling.RunScheduledWork);
-        var fill = Assert.Single(new Reminders(filling.Values).All);
+        var fill = Assert.Single(new WorkStore(filling.Values).All);
         Assert.Equal(1, fill.Postponements);
         var next = Start<IndexedAsset>();
         next.Time = DateTimeOffset.UnixEpoch.AddTicks(fill.Due * TimeSpan.TicksPerMicrosecond);
@@ -316,7 +316,7 @@ public sealed class IndexFillTests
         next.RunScheduledWork();
 
         Assert.Equal(IndexState.Ready, (await next.StatusAsync()).State);
-        Assert.Empty(new Reminders(next.Values).All);
+        Assert.Empty(new WorkStore(next.Values).All);
     }
 
     [Fact]

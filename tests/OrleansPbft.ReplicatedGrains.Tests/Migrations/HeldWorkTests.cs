@@ -203,7 +203,7 @@ public sealed class HeldWorkTests
                 ("c", publisher),
                 ("c", publisher),
             ],
-            new Reminders(tester.Values).All.Select(static work =>
+            new WorkStore(tester.Values).All.Select(static work =>
                 (work.Key, WorkOrigin.Parse(work.Origin)!.Value.Client)
             )
         );

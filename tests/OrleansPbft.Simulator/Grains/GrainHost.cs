@@ -25,7 +25,7 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
 
     private static readonly string[] RowsOfWork =
     [
-        .. Reminders
+        .. WorkStore
             .Rows.Concat(new OutboxFeature().Rows)
             .Select(static kind => kind.Prefix)
             .Where(static prefix => prefix.EndsWith('/')),

@@ -12,7 +12,7 @@ public sealed class WorkOrderTests
         uint[] clients = [1, 1, 1, 2, 2, 1];
         foreach (var (index, client) in clients.Index())
         {
-            new Reminders(state).Add(
+            new WorkStore(state).Add(
                 new OneWayCall("Account", $"{index}", "Receive", 1, new(new(1), index, 0), "Account/sender", null, [])
                 {
                     Origin = $"{new WorkOrigin(new(client), User: null, Member: null)}",

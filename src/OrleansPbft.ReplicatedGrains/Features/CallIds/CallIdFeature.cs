@@ -11,4 +11,6 @@ internal sealed class CallIdFeature : CallFeature
             new(IdempotencyStore.Rooms, OnImport.Rebuild),
             new(CallIdSweeper.Prefix, OnImport.Rebuild),
         ];
+
+    public override BatchFeature ForBatches(BatchContext context) => new CallIdSweeper(context.State);
 }

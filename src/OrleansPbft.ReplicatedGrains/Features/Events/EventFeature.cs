@@ -25,6 +25,8 @@ internal sealed class EventFeature : CallFeature
             new(EventEraser.Prefix, OnImport.Rebuild, InQuota.Deletion) { IsByType = true },
         ];
 
+    public override BatchFeature ForBatches(BatchContext context) => new EventEraser(context.State);
+
     public static void Publish(GrainActivation publisher, object @event)
     {
         var type = @event.GetType();

@@ -23,6 +23,8 @@ internal sealed class HistoryFeature : CallFeature
             new(HistorySweeper.Prefix, OnImport.Rebuild, InQuota.Ignored) { IsByType = true },
         ];
 
+    public override BatchFeature ForBatches(BatchContext context) => new HistorySweeper(context.State);
+
     /// <summary>Appends to the history of a built-in subject. Nothing erases such a history, and it never expires.</summary>
     public static void Append(
         GrainTransaction transaction,
@@ -89,6 +91,15 @@ internal sealed class HistoryFeature : CallFeature
         if (_written.Bytes > GrainPrices.FreeHistoryBytes)
             GrainMeter.Charge(bytes);
     }
+
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+        HistoryStore
+            .ReadClasses(state)
+            .Any(stored =>
+                classes.Find(stored.Grain) is { } grain
+                && grain.Name == stored.Grain
+                && new RetentionChange(grain, stored).DaysWith(removals) != stored.Days
+            );
 
     public override void Reconcile(RunningCall call) =>
         ReadPeriods(call.State, call.Classes, call.Runner.Settings.Removals).Save(call.State);

@@ -11,16 +11,6 @@ internal readonly struct RetentionChange(GrainClass grain, ClassPeriod stored)
     private string Name =>
         Removal.NameOf("retention", FormattableString.Invariant($"{grain.Name}.{grain.History!.Days}"));
 
-    /// <summary>True if the state does not have the retention of some class yet.</summary>
-    public static bool HasChanged(ServiceState state, GrainClasses classes, RemovalConsent consent) =>
-        HistoryStore
-            .ReadClasses(state)
-            .Any(stored =>
-                classes.Find(stored.Grain) is { } grain
-                && grain.Name == stored.Grain
-                && new RetentionChange(grain, stored).DaysWith(consent) != stored.Days
-            );
-
     /// <summary>The days that the state must have.</summary>
     public int? DaysWith(RemovalConsent consent) =>
         IsShorter && !consent.Allows(Name) ? stored.Days : grain.History?.Days ?? stored.Days;

@@ -70,7 +70,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         new IndexStore(state, index, prefix).Save(IndexStore.InitialStatus(state, index));
         if (state.Keys($"{index.Grain.Name}/", isDescending: true).FirstOrDefault() is { } last)
         {
-            new Reminders(state).Add(
+            new WorkStore(state).Add(
                 new IndexFill(
                     index.Grain.Name,
                     Key: "",
@@ -93,7 +93,7 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         if (state.Keys(GrainMetadata.KeyOf(new(grain, "")), isDescending: true).FirstOrDefault() is not { } last)
             return;
         var now = operation.Context.Timestamp.Microseconds;
-        new Reminders(state).Add(new IndexDrop(grain, Key: "", name, now, index.Rows, last));
+        new WorkStore(state).Add(new IndexDrop(grain, Key: "", name, now, index.Rows, last));
         operation.Effects |= OperationEffects.Scheduled;
     }
 

@@ -29,7 +29,7 @@ internal sealed record IndexDrop(
         {
             if (visited == MaxGrains || chars > MaxCharsOf(transaction))
             {
-                new Reminders(state).Add(ContinueAt(key, transaction.Timestamp));
+                new WorkStore(state).Add(ContinueAt(key, transaction.Timestamp));
                 return;
             }
 

@@ -9,6 +9,12 @@ internal sealed class IndexFeature : CallFeature
     public override RowKind[] Rows =>
         [new(IndexCatalog.Key, OnImport.Rebuild), new(IndexCatalog.Prefix, OnImport.Rebuild)];
 
+    public override BatchFeature ForBatches(BatchContext context) =>
+        new IndexBacklog(context.State, context.Classes.Indexes);
+
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+        classes.Indexes.NeedsFill(state);
+
     public override void Reconcile(RunningCall call) => call.Classes.Indexes.Update(call.State, call.Ordered!);
 
     /// <remarks>What a getter changes in memory is never stored.</remarks>
@@ -87,7 +93,7 @@ internal sealed class IndexFeature : CallFeature
 
     /// <summary>Leaves out the scans, because an import keeps no term, and the new cluster fills all indexes again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
-        kind.Prefix == Reminders.ByTime
+        kind.Prefix == WorkStore.ByTime
         && (GrainImport.IsOfType(value, IndexFill.Kind) || GrainImport.IsOfType(value, IndexDrop.Kind));
 
     private static IndexQuery QueryOf(BuiltInCall call) => new(call.Transaction, call.Class, call.Transaction.Caller);

@@ -31,7 +31,7 @@ internal sealed record IndexFill(
         )
         {
             store.Save(store.Status with { State = IndexState.Paused });
-            new Reminders(state).Add(AfterFailure(transaction.Timestamp, error: ""));
+            new WorkStore(state).Add(AfterFailure(transaction.Timestamp, error: ""));
             return;
         }
 
@@ -53,7 +53,7 @@ internal sealed record IndexFill(
             }
         );
         if (next is not null)
-            new Reminders(state).Add(ContinueAt(next, transaction.Timestamp));
+            new WorkStore(state).Add(ContinueAt(next, transaction.Timestamp));
         else
             new HeldWork(state).Wake(transaction.Ordered);
     }

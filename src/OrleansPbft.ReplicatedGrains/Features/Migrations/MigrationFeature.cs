@@ -11,6 +11,11 @@ internal sealed class MigrationFeature : CallFeature
     public override RowKind[] Rows =>
         [new(MigrationStore.ProgressPrefix, OnImport.Rebuild), new(MigrationStore.FailurePrefix, OnImport.Rebuild)];
 
+    public override BatchFeature ForBatches(BatchContext context) => new MigrationBacklog(context.State);
+
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+        classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan);
+
     public override void Reconcile(RunningCall call) => MigrationStore.Update(call.State, call.Classes, call.Ordered!);
 
     /// <remarks>A call may finish a migration that has failed in the scan. Only the scan purges entries.</remarks>
@@ -51,7 +56,7 @@ internal sealed class MigrationFeature : CallFeature
 
     /// <summary>Leaves out a scan, because the new cluster scans all grains again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
-        kind.Prefix == Reminders.ByTime && GrainImport.IsOfType(value, MigrationScan.Kind);
+        kind.Prefix == WorkStore.ByTime && GrainImport.IsOfType(value, MigrationScan.Kind);
 
     /// <remarks>The message of a migration's exception may show the grain's state.</remarks>
     private static MigrationStatus GetStatus(BuiltInCall call)

@@ -74,7 +74,7 @@ internal sealed record MigrationScan(
                 WaitingSince = null,
             };
         if (next is not null || progress.Failed > 0)
-            new Reminders(state).Add(successor);
+            new WorkStore(state).Add(successor);
     }
 
     /// <param name="keys">The first keys that are left. One more than the slice may visit.</param>

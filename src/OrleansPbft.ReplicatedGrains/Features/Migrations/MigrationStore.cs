@@ -129,7 +129,7 @@ internal sealed class MigrationStore(ServiceState state, GrainClass grain)
             return;
         var last = state.Keys($"{grain.Name}/", isDescending: true).FirstOrDefault("");
         var now = operation.Context.Timestamp.Microseconds;
-        new Reminders(state).Add(new MigrationScan(grain.Name, Key: "", MigrationScan.Kind, now, progress.Scan, last));
+        new WorkStore(state).Add(new MigrationScan(grain.Name, Key: "", MigrationScan.Kind, now, progress.Scan, last));
         operation.Effects |= OperationEffects.Scheduled;
     }
 }

@@ -189,7 +189,7 @@ public sealed class GrainOutbox
             throw new OperationRejectedException($"{path} {unsupported.Problem}");
         var data = ValueWriter.ToPayload(_grain.Class.Codecs.Of(type), request, "The request");
         foreach (var member in members)
-            transaction.ChangeReminders(member.Length);
+            transaction.ChangeWork(member.Length);
         transaction.UseSchema(_grain.Class, MessageSlot.OfEvent(type));
         transaction.UseSchema(_grain.Class, new(SchemaKind.Callback, name));
         var id = GrainEnvironment.NewGuid();

@@ -15,6 +15,8 @@ internal sealed class OutboxFeature : CallFeature
             new(OutboxStore.Counts, OnImport.Rebuild),
         ];
 
+    public override BatchFeature ForBatches(BatchContext context) => new OutboxBacklog(context.State, context.Observer);
+
     public static void ReadAnswers(StoredStateCheck check, GrainClass grain, string callback, StoredAnswer[] answers)
     {
         var codec = OutboxStore.CallbackOf(grain, callback).Answer;

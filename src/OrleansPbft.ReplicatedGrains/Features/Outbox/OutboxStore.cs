@@ -200,7 +200,7 @@ internal sealed class OutboxStore(ServiceState state)
         }
 
         if (request.Deadline is { } deadline)
-            new Reminders(state).Add(request.End(deadline, OutboxStatus.Expired, []));
+            new WorkStore(state).Add(request.End(deadline, OutboxStatus.Expired, []));
     }
 
     /// <summary>Records a member's answer. Returns false if the request is not waiting for that member.</summary>
@@ -250,7 +250,7 @@ internal sealed class OutboxStore(ServiceState state)
         }
 
         Remove(request);
-        var scheduled = new Reminders(state);
+        var scheduled = new WorkStore(state);
         if (request.Deadline is { } deadline)
             scheduled.Cancel(request.End(deadline, OutboxStatus.Expired, []));
         scheduled.Add(

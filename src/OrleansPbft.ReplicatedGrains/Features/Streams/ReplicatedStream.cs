@@ -54,7 +54,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         {
             // The publisher pays for each delivery, and reserves a position for it. But among the explicit subscribers,
             // only the first has its delivery stored now.
-            var scheduled = transaction.ChangeReminders(key.Length + (data.Bytes.Length / 4));
+            var scheduled = transaction.ChangeWork(key.Length + (data.Bytes.Length / 4));
             var position = transaction.Ordered.NextPosition();
             var isExplicit = index < subscribers.Explicit.Length;
             if (isExplicit && index > 0)
@@ -109,7 +109,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
             : throw new OperationRejectedException(
                 "No observer stays in memory. Pass the grain itself, or one of its methods."
             );
-        grain.Transaction.ChangeReminders(Path.Key.Length);
+        grain.Transaction.ChangeWork(Path.Key.Length);
         if (subscription.OnNext is { } callback)
             grain.Transaction.UseSchema(grain.Class, new(SchemaKind.Callback, callback));
         var subscriptions = new Subscriptions(grain.Transaction.State);
@@ -153,7 +153,7 @@ internal sealed class ReplicatedSubscription<T>(StreamPath path, Action<IAsyncOb
             throw new OperationRejectedException(
                 $"{grain.Path} subscribes to {path} by an attribute, so it cannot unsubscribe."
             );
-        grain.Transaction.ChangeReminders(path.Key.Length);
+        grain.Transaction.ChangeWork(path.Key.Length);
         new Subscriptions(grain.Transaction.State).Remove(path, grain.Path);
         return Task.CompletedTask;
     }

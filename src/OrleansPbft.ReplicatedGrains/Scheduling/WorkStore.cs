@@ -12,7 +12,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// each stream has a channel for its items. The first item of each channel, and all other work, is listed in
 /// <see cref="FairQueue"/>, which decides what runs next (ADR 0065).
 /// </remarks>
-internal sealed class Reminders(ServiceState state)
+internal sealed class WorkStore(ServiceState state)
 {
     public const string ByTime = ReportedRows.Scheduled;
 
@@ -78,9 +78,7 @@ internal sealed class Reminders(ServiceState state)
     /// <summary>Returns the next work of the suspect lanes if it is due; otherwise null.</summary>
     public ScheduledWork? FindSuspect(Instant now) => LoadIfDue(Lanes.NextSuspect, now);
 
-    /// <summary>Stores a reminder, replacing the grain's reminder of the same name.</summary>
-    public void Set(Reminder reminder) => Add(reminder);
-
+    /// <summary>Stores work. A reminder replaces its grain's reminder of the same name.</summary>
     /// <param name="now">The agreed time. It is needed only if the work is overdue, so that it jumps no queue.</param>
     /// <exception cref="OperationRejectedException">The work is too large. Nothing has changed.</exception>
     public void Add(ScheduledWork work, Instant now = default)
