@@ -1,11 +1,9 @@
 using System.Net;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using OrleansPbft;
 using OrleansPbft.Client;
-using OrleansPbft.Node;
 using OrleansPbft.Security;
 using OrleansPbft.Server;
 
