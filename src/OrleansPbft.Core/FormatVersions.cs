@@ -5,7 +5,8 @@ namespace OrleansPbft.Core;
 /// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
 /// a price in <see cref="Work"/> needs a new version, from 1.0.0 on. The change must apply only while
 /// <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
-/// Execution takes the version of a batch from <c>ReplicatedState.OptionsAt</c>, if that is set.
+/// Services and grains take the version from <see cref="OperationContext.FormatVersion"/> instead, because a local
+/// cluster that has raised its version still replays the batches of the older version.
 /// </remarks>
 internal static class FormatVersions
 {

@@ -402,8 +402,13 @@ internal sealed class ReplicatedState
     {
         // The primary's clock may stand still or go back. The agreed time never does.
         var time = Instant.Max(batch.Timestamp, new(LastTimestamp.Microseconds + 1));
-        var quota = (OptionsAt?.Invoke(sequence) ?? Options).MaxStateBytes;
-        return new(default, time, sequence, Position: 0, Seed: 0) { IsStateFull = Size >= quota, Quota = Quota };
+        var options = OptionsAt?.Invoke(sequence) ?? Options;
+        return new(default, time, sequence, Position: 0, Seed: 0)
+        {
+            IsStateFull = Size >= options.MaxStateBytes,
+            Quota = Quota,
+            FormatVersion = options.FormatVersion,
+        };
     }
 
     private StateBuffer Open(StateSnapshot checkpoint) => new(checkpoint, _cacheBytes, Damage.Report);

@@ -9,7 +9,7 @@ internal sealed record BatchContext(ServiceState State, GrainClasses Classes, IG
 /// <summary>The part of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
 /// <remarks>
 /// Its writes are not endorsed, so they must follow from the state and the agreed outcomes alone, never from a grain
-/// class, and may change only with a new <see cref="ProtocolOptions.FormatVersion"/>. An instance serves one table.
+/// class, and may change only with a new <see cref="OperationContext.FormatVersion"/>. An instance serves one table.
 /// </remarks>
 internal abstract class BatchFeature
 {

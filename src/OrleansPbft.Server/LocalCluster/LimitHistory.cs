@@ -38,6 +38,19 @@ internal sealed class LimitHistory
     /// <summary>True if the file ends with the values of this start.</summary>
     public bool IsCurrent => _changes is [.., var (_, last)] && last == _current;
 
+    /// <summary>Throws if the journals have batches, and a lost file leaves open which version they have.</summary>
+    /// <param name="highest">The highest sequence number in any journal.</param>
+    public void RequireVersionOf(SequenceNumber highest)
+    {
+        if (_changes.Count == 0 && highest > SequenceNumber.Zero && _current.FormatVersion > 1)
+        {
+            throw new JournalMismatchException(
+                $"The file '{FileName}' in {_directory.Name} is missing, so the FormatVersion of the journals is unknown. Nothing was changed. "
+                    + "Put the file back. If the cluster has only ever had version 1, you can instead start it once with Pbft:FormatVersion=1."
+            );
+        }
+    }
+
     /// <summary>Returns the options for a batch. The first line also applies to all earlier batches.</summary>
     public ProtocolOptions At(SequenceNumber sequence) =>
         _changes.Count == 0

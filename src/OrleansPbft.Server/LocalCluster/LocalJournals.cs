@@ -33,19 +33,21 @@ internal sealed class LocalJournals(
     {
         if (!options.Value.HasJournals)
             return [];
+        var (root, identity) = (options.Value.JournalDirectory, program.Identify());
+        // Taking a lock writes its owner's name, so refuse a newer version before that. Another silo may still change
+        // the limits until the locks are taken, so they are read again afterwards.
+        ReadLimits();
         var present = cluster.Hosted.Where(Exists).ToArray();
         foreach (var replica in present)
             Acquire(cluster.Id, replica);
-        var (root, identity) = (options.Value.JournalDirectory, program.Identify());
-        var limits = JournalAccessException.Guard(root, () =>
-            new LimitHistory(new DirectoryStorage(root), cluster.Options)
-        );
+        var limits = ReadLimits();
         var previous = present
             .Select(replica => Access(replica, () => _directories[replica].Program))
             .FirstOrDefault(recorded => recorded != identity.ToString());
         var batches = new JournaledBatches();
         foreach (var replica in previous is null && limits.IsCurrent ? [] : present)
             Access(replica, () => batches.Add(_directories[replica].ReadRecords()));
+        limits.RequireVersionOf(batches.Highest);
         if (previous is not null)
             RequireNoLosses(identity.DescribeChangeFrom(previous), FindLosses(cluster, program, limits, batches));
 
@@ -64,11 +66,16 @@ internal sealed class LocalJournals(
             Access(replica, new BootstrapMarker(PathOf(replica)).Delete);
         foreach (var (replica, directory) in _directories)
             Access(replica, () => Record(directory, identity));
+        // This one atomic write is the switch to a new format version. No replica has run yet, so an older build can
+        // still use everything that was written before it.
         if (!limits.IsCurrent)
             JournalAccessException.Guard(root, () => limits.Append(batches.Highest.Next));
         foreach (var journal in recovered.Values)
             journal.OptionsAt = limits.At;
         return recovered;
+
+        LimitHistory ReadLimits() =>
+            JournalAccessException.Guard(root, () => new LimitHistory(MediumOf(root), cluster.Options));
     }
 
     /// <summary>Waits for the last flush of each journal.</summary>
@@ -209,8 +216,9 @@ internal sealed class LocalJournals(
 
     private T Access<T>(ReplicaId replica, Func<T> use) => JournalAccessException.Guard(PathOf(replica), use);
 
-    private IJournalStorage MediumOf(ReplicaId replica) =>
-        media?.Invoke(PathOf(replica)) ?? new DirectoryStorage(PathOf(replica));
+    private IJournalStorage MediumOf(ReplicaId replica) => MediumOf(PathOf(replica));
+
+    private IJournalStorage MediumOf(string path) => media?.Invoke(path) ?? new DirectoryStorage(path);
 
     private string PathOf(ReplicaId replica) => ConfigFolder.JournalOf(options.Value.JournalDirectory, replica.Index);
 }

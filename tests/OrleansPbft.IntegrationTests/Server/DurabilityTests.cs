@@ -180,7 +180,9 @@ public sealed class DurabilityTests : IDisposable
             .Range(0, 4)
             .Select(i => new SimulatedStorage(Path.Combine(_directory.FullName, $"replica-{i}")))
             .ToArray();
-        await using var silo = await StartAsync(path => disks.Single(disk => disk.Name == path));
+        await using var silo = await StartAsync(path =>
+            Array.Find<IJournalStorage>(disks, disk => disk.Name == path) ?? new DirectoryStorage(path)
+        );
         var client = silo.Connect();
         await client.SubmitAsync([0]);
         disks[2].MaxBytes = 0;

@@ -138,7 +138,9 @@ public sealed class RestartTests : IAsyncDisposable
             services: services =>
                 services
                     .AddSingleton(new ServiceRegistration(nameof(RandomRowService), _ => create()))
-                    .AddSingleton<Func<string, IJournalStorage>>(path => disks.Single(disk => disk.Name == path))
+                    .AddSingleton<Func<string, IJournalStorage>>(path =>
+                        Array.Find<IJournalStorage>(disks, disk => disk.Name == path) ?? new DirectoryStorage(path)
+                    )
         );
     }
 

@@ -23,6 +23,13 @@ internal readonly record struct OperationContext(
     /// <summary>The operation's index in its request, from 0.</summary>
     public int IndexInRequest { get; init; }
 
+    /// <summary>The version whose behaviour the batch has. Outside of a batch, it is the newest.</summary>
+    public int FormatVersion
+    {
+        get => field == 0 ? FormatVersions.Newest : field;
+        init;
+    }
+
     /// <summary>The members' shares of the state when this batch began; null outside a federation.</summary>
     public MemberQuota? Quota { get; init; }
 
