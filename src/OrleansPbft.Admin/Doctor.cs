@@ -108,6 +108,7 @@ internal static class Doctor
             .. CallFindings.Of(status),
             .. BacklogFindings.Of(status),
             .. ThrottleFindings.Of(status),
+            .. FormatFindings.Of(status),
         ];
     }
 

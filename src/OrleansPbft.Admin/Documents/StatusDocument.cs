@@ -293,6 +293,15 @@ public sealed record ReplicaStatusDocument
     /// </summary>
     public string? Program { get; init; }
 
+    /// <summary>
+    /// The format version that the cluster has in the replica's epoch. Null if the replica did not answer, or runs
+    /// 1.0.0-rc.4, which has only version 1.
+    /// </summary>
+    public int? FormatVersion { get; init; }
+
+    /// <summary>The newest format version of the silo's build. Null if <see cref="FormatVersion"/> is null.</summary>
+    public int? NewestFormatVersion { get; init; }
+
     /// <summary>True if the replica is silent because no active silo in the Orleans cluster hosts it.</summary>
     public bool HasNoSilo { get; init; }
 }

@@ -188,6 +188,8 @@ internal sealed class ReplicaGrain(
             Epoch = cluster.Info.Epoch,
             Member = cluster.ReplicaOf(Key) is { } id ? cluster.NameOf(id) : null,
             Program = _node.Epochs?.ProgramDigest,
+            FormatVersion = cluster.Options.FormatVersion,
+            NewestFormatVersion = Core.FormatVersions.Newest,
             Health = membershipTable?.AddProblem(status.Health) ?? status.Health,
         };
     }
