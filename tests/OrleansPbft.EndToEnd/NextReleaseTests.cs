@@ -7,12 +7,13 @@ namespace OrleansPbft.EndToEnd;
 
 /// <summary>
 /// Tests an upgrade of OrleansPbft itself. The "next release" is built from this source, with changed formats for
-/// STATUS messages and journal records.
+/// STATUS messages and journal records, and a changed write after ordering.
 /// </summary>
 /// <remarks>No call may fail with a client's default time-out, so no other test shares the processors.</remarks>
 [CollectionDefinition(nameof(NextReleaseTests), DisableParallelization = true)]
 [Collection(nameof(NextReleaseTests))]
-public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
+public sealed partial class NextReleaseTests(NextReleaseTests.Release release, ITestOutputHelper output)
+    : IClassFixture<NextReleaseTests.Release>
 {
     private const string ThisRelease = "Silo";
 
@@ -23,6 +24,22 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
     private static readonly (string File, string Old, string New)[] Changes =
     [
         ("Core/FormatVersions.cs", "Newest = 1;", "Newest = 2;"),
+        // An increment of the key "starts" counts a hundred times.
+        (
+            "Services/KeyValue/KeyValueStore.cs",
+            "private Savepoint _beforeLast;",
+            "private Savepoint _beforeLast; private int _version;"
+        ),
+        (
+            "Services/KeyValue/KeyValueStore.cs",
+            "Run(operation, result, mayWrite: true);",
+            "_version = context.FormatVersion; Run(operation, result, mayWrite: true);"
+        ),
+        (
+            "Services/KeyValue/KeyValueStore.cs",
+            "(Int128)number + by;",
+            "(Int128)number + (_version >= 2 && key.SequenceEqual(\"starts\"u8) ? 100 * by : by);"
+        ),
         // STATUS gets one more field, and is malformed without it.
         (
             "Core/Messages/Status.cs",
@@ -114,10 +131,6 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         ),
     ];
 
-    private readonly DirectoryInfo _source = Directory.CreateTempSubdirectory("orleanspbft-next-");
-
-    public void Dispose() => _source.Delete(recursive: true);
-
     [Fact]
     public void The_patch_for_the_next_release_still_applies_to_the_source() => PatchedSource.AssertApplies(Changes);
 
@@ -125,7 +138,7 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
     [Trait("Category", "Nightly")]
     public async Task Silos_are_replaced_one_at_a_time_and_can_go_back_until_the_new_formats_are_on()
     {
-        var next = await BuildAsync();
+        var next = await release.Silo;
         await using var federation = await Federation.CreateAsync(Federation.SmallWindow);
         await federation.StartAllAsync();
         await using var load = federation.BeginLoad(options: new());
@@ -133,7 +146,14 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
 
         await ReplaceAsync(next, 0, 1, 2, 3);
         await ReplaceAsync(ThisRelease, 3, 2, 1, 0);
+        Assert.Null(await FindWarningAsync(federation));
         await ReplaceAsync(next, 0, 1, 2);
+        Assert.Contains(
+            "Install the new release at replica 3,",
+            await FindWarningAsync(federation),
+            StringComparison.Ordinal
+        );
+        Assert.Equal(1, await IncrementAsync("--config", federation.PathOf("client")));
         var (folder, old) = (federation.PathOf("replica-1"), federation.PathOf("old-copy"));
         await StopAsync(1);
         await Jepsen.Shell.RunAsync($"cp -a {folder} {old}");
@@ -155,6 +175,8 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
         );
         await ReplaceAsync(next, 1); // the restarted silo reads records in the new format
         Assert.Equal(SegmentHead.Version + 1, VersionOfJournal());
+        Assert.Null(await FindWarningAsync(federation));
+        Assert.Equal(101, await IncrementAsync("--config", federation.PathOf("client")));
 
         await StopAsync(1);
         var before = DigestJournal();
@@ -248,23 +270,36 @@ public sealed class NextReleaseTests(ITestOutputHelper output) : IDisposable
             ];
     }
 
-    private async Task<string> BuildAsync()
+    /// <summary>Builds the programs of the next release once, when a test first needs them.</summary>
+    public sealed class Release : IDisposable
     {
-        PatchedSource.Write(_source.FullName, Changes);
-        var built = Path.Combine(_source.FullName, "out");
-        await using var build = ProgramProcess.StartCommand(
-            "dotnet",
-            [
-                "build",
-                Path.Combine(_source.FullName, "silo"),
-                "-o",
-                built,
-                "-nodeReuse:false",
-                "-p:RunAnalyzers=false",
-                "-p:TreatWarningsAsErrors=false",
-            ]
-        );
-        Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(15)) == 0, build.Output);
-        return Path.Combine(built, "OrleansPbft.SiloProgram.dll");
+        private readonly DirectoryInfo _source = Directory.CreateTempSubdirectory("orleanspbft-next-");
+
+        public Task<string> Silo => field ??= BuildAsync("silo", "OrleansPbft.SiloProgram.dll");
+
+        public Task<string> Console => field ??= BuildAsync("client", "OrleansPbft.ClientConsole.dll");
+
+        public void Dispose() => _source.Delete(recursive: true);
+
+        private async Task<string> BuildAsync(string project, string assembly)
+        {
+            if (_source.GetFileSystemInfos() is [])
+                PatchedSource.Write(_source.FullName, Changes);
+            var built = Path.Combine(_source.FullName, "out", project);
+            await using var build = ProgramProcess.StartCommand(
+                "dotnet",
+                [
+                    "build",
+                    Path.Combine(_source.FullName, project),
+                    "-o",
+                    built,
+                    "-nodeReuse:false",
+                    "-p:RunAnalyzers=false",
+                    "-p:TreatWarningsAsErrors=false",
+                ]
+            );
+            Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(15)) == 0, build.Output);
+            return Path.Combine(built, assembly);
+        }
     }
 }

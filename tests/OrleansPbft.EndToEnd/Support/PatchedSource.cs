@@ -11,10 +11,10 @@ internal static class PatchedSource
             Assert.Equal(2, File.ReadAllText(PathOf(Repository.Root, change.File)).Split(change.Old).Length)
         );
 
-    /// <summary>Copies all that a silo is built from into a folder, and changes the copy.</summary>
+    /// <summary>Copies all that a silo and the console are built from into a folder, and changes the copy.</summary>
     public static void Write(string root, (string File, string Old, string New)[] changes)
     {
-        var files = ((string[])["src", "silo", "eng"])
+        var files = ((string[])["src", "silo", "client", "eng"])
             .SelectMany(static folder =>
                 Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*", SearchOption.AllDirectories)
             )
