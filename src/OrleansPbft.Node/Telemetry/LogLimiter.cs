@@ -4,12 +4,12 @@ namespace OrleansPbft.Node;
 
 /// <summary>Limits one kind of log entry that others can cause at will. Thread-safe.</summary>
 /// <param name="ticksPerSecond">The frequency of the caller's monotonic clock.</param>
-internal sealed class LogLimiter(long ticksPerSecond)
+/// <param name="burst">How many entries may be written at once.</param>
+/// <param name="perSecond">How many entries may be written in the long run.</param>
+internal sealed class LogLimiter(long ticksPerSecond, int burst = 3, double perSecond = 0.1)
 {
-    private const int Burst = 3;
-    private const double EntriesPerSecond = 0.1;
-
-    private readonly TokenBucket _tokens = new(Burst, EntriesPerSecond, ticksPerSecond);
+    private readonly Lock _gate = new(); // or concurrent callers could overdraw the bucket
+    private readonly TokenBucket _tokens = new(burst, perSecond, ticksPerSecond);
     private long _suppressed;
 
     /// <summary>The sentence that ends an entry, with a space before it; empty if no entry was left out.</summary>
@@ -20,7 +20,9 @@ internal sealed class LogLimiter(long ticksPerSecond)
     /// <param name="suppressed">How many entries were left out since the last entry that was written.</param>
     public bool TryAdmit(long now, out long suppressed)
     {
-        var isAdmitted = _tokens.TryTake(now);
+        bool isAdmitted;
+        lock (_gate)
+            isAdmitted = _tokens.TryTake(now);
         suppressed = isAdmitted ? TakeSuppressed() : Interlocked.Increment(ref _suppressed);
         return isAdmitted;
     }

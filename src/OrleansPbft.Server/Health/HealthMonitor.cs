@@ -19,9 +19,7 @@ internal sealed class HealthMonitor(
     /// </summary>
     private const int TicksPerCalmCheck = 5;
 
-    private static readonly TimeSpan RepeatAfter = TimeSpan.FromMinutes(10);
-
-    private readonly Dictionary<string, long> _warnedAt = [];
+    private readonly Dictionary<string, LogLimiter> _warnings = []; // by code, each at most once in ten minutes
     private readonly AvailabilityLogger _availability = new(log);
     private long _ticks;
 
@@ -115,9 +113,9 @@ internal sealed class HealthMonitor(
 
     private void Warn(Finding finding)
     {
-        if (_warnedAt.TryGetValue(finding.Code, out var last) && Time.GetElapsedTime(last) < RepeatAfter)
-            return;
-        _warnedAt[finding.Code] = Time.GetTimestamp();
-        log.NeedsAttention(finding.Cause, finding.Remedy);
+        if (!_warnings.TryGetValue(finding.Code, out var limiter))
+            _warnings[finding.Code] = limiter = new(Time.TimestampFrequency, burst: 1, perSecond: 1.0 / 600);
+        if (limiter.TryAdmit(Time.GetTimestamp(), out _))
+            log.NeedsAttention(finding.Cause, finding.Remedy);
     }
 }

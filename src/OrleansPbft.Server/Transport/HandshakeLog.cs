@@ -2,6 +2,7 @@ using System.Security.Authentication;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
+using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
 
@@ -9,16 +10,13 @@ namespace OrleansPbft.Server;
 /// certificate, this is the only sign of it on this side.</summary>
 /// <remarks>
 /// The handshake may succeed here before the other side has checked the certificate, so failed handshakes
-/// alone are not enough. Anybody can make such connections, so at most one line per interval is logged.
+/// alone are not enough. Anybody can make such connections, so at most one line a minute is logged.
 /// </remarks>
 internal sealed class HandshakeLog(TimeProvider time, ILogger log)
 {
-    private static readonly TimeSpan Interval = TimeSpan.FromMinutes(1);
     private static readonly object Asked = new();
 
-    private readonly Lock _gate = new();
-    private long? _saidAt; // guarded by _gate
-    private long _unsaid; // guarded by _gate
+    private readonly LogLimiter _limiter = new(time.TimestampFrequency, burst: 1, perSecond: 1.0 / 60);
 
     /// <summary>
     /// Middleware that runs a connection from its TLS handshake to its end, and then logs the connection if it has made
@@ -34,20 +32,8 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
 
     private void OnUnasked(ConnectionContext connection)
     {
-        long unsaid;
-        lock (_gate)
-        {
-            if (_saidAt is { } at && time.GetElapsedTime(at) < Interval)
-            {
-                _unsaid++;
-                return;
-            }
-
-            _saidAt = time.GetTimestamp();
-            unsaid = _unsaid;
-            _unsaid = 0;
-        }
-
+        if (!_limiter.TryAdmit(time.GetTimestamp(), out var unsaid))
+            return;
         var cause = connection.Features.Get<TlsConnection>() switch
         {
             { IsAuthenticated: true } =>

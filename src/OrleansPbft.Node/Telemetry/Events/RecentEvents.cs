@@ -1,3 +1,4 @@
+using System.Collections.Frozen;
 using OrleansPbft.Admin;
 
 namespace OrleansPbft.Node;
@@ -86,11 +87,12 @@ internal sealed class RecentEvents(int capacity)
 /// </summary>
 internal sealed class ReplicaEvents(ReplicaId replica, RecentEvents log)
 {
-    private const long IntervalUs = 1_000_000;
-
-    private readonly Lock _gate = new();
-    private readonly long[] _recordedAt = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
-    private readonly long[] _suppressed = new long[(int)EventKind.Halted + 1]; // by kind; guarded by _gate
+    private readonly FrozenDictionary<EventKind, LogLimiter> _limiters = Enum.GetValues<EventKind>()
+        .Where(IsFrequent)
+        .ToFrozenDictionary(
+            static kind => kind,
+            static _ => new LogLimiter(TimeSpan.MicrosecondsPerSecond, burst: 1, perSecond: 1)
+        );
 
     /// <summary>
     /// Adds an event. An event of a frequent kind is only counted if the same kind was added less than a second ago.
@@ -106,13 +108,11 @@ internal sealed class ReplicaEvents(ReplicaId replica, RecentEvents log)
         string? detail = null
     )
     {
-        lock (_gate)
-        {
-            if (!TryAdmit(kind, at.Microseconds, out var suppressed))
-                return false;
-            log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, suppressed, detail));
-            return true;
-        }
+        var suppressed = 0L;
+        if (_limiters.TryGetValue(kind, out var limiter) && !limiter.TryAdmit(at.Microseconds, out suppressed))
+            return false;
+        log.Add(new(0, at.Microseconds, replica.Index, kind, view, sequence, about, amount, suppressed, detail));
+        return true;
     }
 
     /// <summary>Adds an event about a grain call. The caller limits their rate.</summary>
@@ -132,27 +132,6 @@ internal sealed class ReplicaEvents(ReplicaId replica, RecentEvents log)
                 problem.Cause
             )
         );
-
-    /// <summary>
-    /// Decides whether to add an event now, and returns how many events of its kind were suppressed since the last
-    /// addition.
-    /// </summary>
-    private bool TryAdmit(EventKind kind, long at, out long suppressed)
-    {
-        suppressed = 0;
-        if (!IsFrequent(kind))
-            return true;
-        if (_recordedAt[(int)kind] != 0 && at < _recordedAt[(int)kind] + IntervalUs)
-        {
-            _suppressed[(int)kind]++;
-            return false;
-        }
-
-        suppressed = _suppressed[(int)kind];
-        _suppressed[(int)kind] = 0;
-        _recordedAt[(int)kind] = at;
-        return true;
-    }
 
     private static bool IsFrequent(EventKind kind) =>
         kind

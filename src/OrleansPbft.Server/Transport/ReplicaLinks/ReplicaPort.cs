@@ -1,5 +1,7 @@
+using System.Collections.Concurrent;
 using System.Globalization;
 using Microsoft.AspNetCore.Http.Features;
+using OrleansPbft.Node;
 using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
@@ -23,7 +25,8 @@ internal sealed class ReplicaPort(
     // the peer's retries, because each attempt costs both sides a TLS handshake.
     private static readonly TimeSpan PenaltyAnswer = TimeSpan.FromSeconds(1);
 
-    private readonly RefusalLog _refusals = new(time);
+    // Each reason is logged once a minute for each peer, and for all strangers together.
+    private readonly ConcurrentDictionary<(ReplicaId? Peer, LinkRefusal Reason), LogLimiter> _refusals = [];
     private volatile bool _isStopping;
 
     /// <summary>Accepts no more links.</summary>
@@ -46,7 +49,7 @@ internal sealed class ReplicaPort(
             if (!await reverse.TryReverseAsync(context, reason))
                 await RefuseAsync(context, reason, detail);
         }
-        else if (!await link!.TryAcceptAsync(context, route!.Epoch, () => _refusals.Forget(route.Peer)))
+        else if (!await link!.TryAcceptAsync(context, route!.Epoch, () => ForgetRefusals(route.Peer)))
         {
             await RefuseAsync(context, LinkRefusal.Duplicate, DuplicateDetail);
         }
@@ -130,11 +133,21 @@ internal sealed class ReplicaPort(
         var isItsKey = route is not null && caller.Client == route.PeerKey.ClientId; // false for an impostor
         if (isItsKey && reason != LinkRefusal.NotUpgrade)
             link!.OnRefused(detail);
-        if (reason != LinkRefusal.Epoch && _refusals.MaySay(route?.Peer, reason, out var unsaid))
+        var limiter = _refusals.GetOrAdd((route?.Peer, reason), _ =>
+            new(time.TimestampFrequency, burst: 1, perSecond: 1.0 / 60)
+        );
+        if (reason != LinkRefusal.Epoch && limiter.TryAdmit(time.GetTimestamp(), out var unsaid))
         {
             var who = route is null ? "a stranger" : $"replica {route.Peer.Index}{(isItsKey ? "" : " (as it claims)")}";
             log.PeerRefused(who, caller.Address, reason, detail, unsaid);
         }
+    }
+
+    /// <summary>Once a peer's link was accepted, its next refusal is news, and is logged at once.</summary>
+    private void ForgetRefusals(ReplicaId peer)
+    {
+        foreach (var reason in Enum.GetValues<LinkRefusal>())
+            _refusals.TryRemove((peer, reason), out _);
     }
 
     private Task RefuseAsync(HttpContext context, LinkRefusal reason, string detail)
