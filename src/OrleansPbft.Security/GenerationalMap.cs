@@ -5,7 +5,9 @@ namespace OrleansPbft.Security;
 /// <summary>A bounded map with approximate least-recently-used eviction. Thread-safe.</summary>
 /// <remarks>
 /// It has two generations, and drops the older one as a whole. An entry that is found in the old generation moves to
-/// the young one, so whatever is in use stays. There are never more entries than the capacity.
+/// the young one, so whatever is in use stays. There are never more entries than the capacity. BitFaster 2.6.1's caches
+/// do not fit the path of each request: they allocate for each entry, and <c>FastConcurrentLru</c> keeps unread entries
+/// in only a fifth of its capacity, where this map keeps half.
 /// </remarks>
 internal sealed class GenerationalMap<TKey, TValue>(int capacity, Action<TValue>? dropped = null)
     where TKey : notnull

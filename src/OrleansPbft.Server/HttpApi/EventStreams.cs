@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Globalization;
-using System.Text;
+using System.Net.ServerSentEvents;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Admin;
@@ -22,7 +22,6 @@ internal sealed class EventStreams : IDisposable
     // second.
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan LiveInterval = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan CommentInterval = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(10);
 
     private readonly CurrentEpoch _epochs;
@@ -99,7 +98,7 @@ internal sealed class EventStreams : IDisposable
             do
             {
                 await GatherAsync(listener);
-                if (listener.Text.WrittenCount > 0)
+                if (listener.Unsent.Count > 0)
                     await WriteAsync(context, listener, ending.Token);
             } while (await timer.WaitForNextTickAsync(ending.Token));
         }
@@ -137,11 +136,6 @@ internal sealed class EventStreams : IDisposable
         var trace = await _trace.ReadAsync();
         if (trace.Length > 0 && !ReferenceEquals(trace, listener.Trace))
             listener.Add("trace", listener.Trace = trace);
-
-        if (listener.Text.WrittenCount > 0)
-            listener.SentAt = now;
-        else if (Listener.IsDue(ref listener.SentAt, now, CommentInterval, _time))
-            listener.Text.Write(": here\n\n"u8);
     }
 
     private static async Task WriteAsync(HttpContext context, Listener listener, CancellationToken ending)
@@ -150,9 +144,14 @@ internal sealed class EventStreams : IDisposable
         timeout.CancelAfter(WriteTimeout);
         try
         {
-            await context.Response.Body.WriteAsync(listener.Text.WrittenMemory, timeout.Token);
+            await SseFormatter.WriteAsync(
+                listener.Unsent.ToAsyncEnumerable(),
+                context.Response.Body,
+                static (item, text) => text.Write(item.Data),
+                timeout.Token
+            );
             await context.Response.Body.FlushAsync(timeout.Token);
-            listener.Text.ResetWrittenCount();
+            listener.Unsent.Clear();
         }
         catch (OperationCanceledException) when (!ending.IsCancellationRequested)
         {
@@ -175,9 +174,7 @@ internal sealed class EventStreams : IDisposable
 
         public long LiveAt;
 
-        public long SentAt;
-
-        public ArrayBufferWriter<byte> Text { get; } = new();
+        public List<SseItem<byte[]>> Unsent { get; } = [];
 
         public static bool IsDue(ref long at, long now, TimeSpan interval, TimeProvider time)
         {
@@ -187,15 +184,7 @@ internal sealed class EventStreams : IDisposable
             return true;
         }
 
-        /// <summary>Adds an event. Its JSON has no line ends.</summary>
-        public void Add(string name, byte[] json, long? id = null)
-        {
-            Encoding.UTF8.GetBytes($"event: {name}\n", Text);
-            if (id is { } number)
-                Encoding.UTF8.GetBytes(string.Create(CultureInfo.InvariantCulture, $"id: {number}\n"), Text);
-            Text.Write("data: "u8);
-            Text.Write(json);
-            Text.Write("\n\n"u8);
-        }
+        public void Add(string name, byte[] json, long? id = null) =>
+            Unsent.Add(new(json, name) { EventId = id?.ToString(CultureInfo.InvariantCulture) });
     }
 }

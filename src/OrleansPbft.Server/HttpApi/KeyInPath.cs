@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Unicode;
+using System.Web;
 using Microsoft.AspNetCore.Http.Features;
 
 namespace OrleansPbft.Server;
@@ -36,34 +37,18 @@ internal static class KeyInPath
             throw new BadHttpRequestException(
                 "The path has a segment '.' or '..'. For a key of that name use the console or KeyValueClient."
             );
-        var encoded = target.AsSpan(start + Prefix.Length);
-        var end = encoded.IndexOfAny("/?#");
-        if (end >= 0)
-            encoded = encoded[..end];
+        var encoded = target[(start + Prefix.Length)..].Split('/', '?', '#')[0];
 
-        var bytes = new byte[Encoding.UTF8.GetMaxByteCount(encoded.Length)];
-        var length = 0;
-        for (var i = 0; i < encoded.Length; i++)
+        // The decoder below would keep a malformed escape as it is, and would turn '+' into a space.
+        var escapes = encoded.Split('%').Skip(1);
+        if (!escapes.All(static rest => rest.Length >= 2 && rest[..2].All(char.IsAsciiHexDigit)))
         {
-            if (encoded[i] != '%')
-            {
-                length += Encoding.UTF8.GetBytes(encoded.Slice(i, 1), bytes.AsSpan(length));
-                continue;
-            }
-
-            var digits = encoded[(i + 1)..];
-            if (digits.Length < 2 || !char.IsAsciiHexDigit(digits[0]) || !char.IsAsciiHexDigit(digits[1]))
-            {
-                throw new BadHttpRequestException(
-                    "The key contains a '%' that is not followed by two hexadecimal digits. Write a percent sign as %25."
-                );
-            }
-
-            bytes[length++] = Convert.FromHexString(digits[..2])[0];
-            i += 2;
+            throw new BadHttpRequestException(
+                "The key contains a '%' that is not followed by two hexadecimal digits. Write a percent sign as %25."
+            );
         }
 
-        var key = bytes.AsSpan(0, length);
+        var key = HttpUtility.UrlDecodeToBytes(encoded.Replace("+", "%2B", StringComparison.Ordinal));
         return Utf8.IsValid(key)
             ? Encoding.UTF8.GetString(key)
             : throw new BadHttpRequestException("The key is not UTF-8.");
