@@ -16,10 +16,10 @@ namespace OrleansPbft.Server;
 internal static class OrleansMonitors
 {
     /// <summary>Detects stalls of the thread pool, in order to extend the time-outs for probing other silos.</summary>
-    private const string LocalHealth = "Orleans.Runtime.MembershipService.LocalSiloHealthMonitor";
+    internal const string LocalHealth = "Orleans.Runtime.MembershipService.LocalSiloHealthMonitor";
 
     /// <summary>Samples the processor's load. After its disposal, it still reports the memory on demand.</summary>
-    private const string Statistics = "Orleans.Statistics.EnvironmentStatisticsProvider";
+    internal const string Statistics = "Orleans.Statistics.EnvironmentStatisticsProvider";
 
     public static ISiloBuilder StopMonitorsForOtherSilos(this ISiloBuilder builder)
     {
