@@ -61,7 +61,7 @@ internal sealed class ConsoleProgram
     }
 
     /// <summary>
-    /// Makes .NET read the system's root certificates, which it does on Linux before its first use of any certificate,
+    /// Makes .NET 10 read the system's root certificates, which it does on Linux before its first use of any certificate,
     /// even if no root is trusted. That takes a fifth of a short command's time, unless another core does it early.
     /// </summary>
     public static void PrepareTls()

@@ -25,7 +25,7 @@ internal sealed class Harness(ITarget target)
     public void Fuzz()
     {
         WarmUp();
-        // SharpFuzz fills its stream for the first run before afl-fuzz has written that input.
+        // SharpFuzz 2.3.0 fills its stream for the first run before afl-fuzz has written that input.
         Fuzzer.Run((Stream _) => Run(File.ReadAllBytes("/dev/stdin")));
     }
 

@@ -22,6 +22,7 @@ internal static class StartupHook
 
     private static void OnLifecycleEvent(KeyValuePair<string, object?> lifecycleEvent)
     {
+        // Orleans 10.4.2 also documents an event for the start of a stage, but emits only that for its end.
         if (lifecycleEvent is not ("StageCompleted", { } payload))
             return;
         if (payload.GetType().GetField("Stage")!.GetValue(payload) is not RuntimeInitialize)

@@ -18,7 +18,7 @@ internal sealed class WebServerFactory(
             new() { ContentRootPath = AppContext.BaseDirectory, EnvironmentName = Environments.Production }
         );
         // Copy only the section Pbft, because the application's addresses and Kestrel settings are for its own server.
-        // AddConfiguration is not used, because it treats an empty value as missing.
+        // AddConfiguration is not used, because in .NET 10 it treats an empty value as missing.
         builder.Configuration.AddInMemoryCollection([
             .. configuration.GetSection(PbftOptions.Section).AsEnumerable(),
             new(WebHostDefaults.ServerUrlsKey, urls),

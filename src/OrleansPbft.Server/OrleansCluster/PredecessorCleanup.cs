@@ -8,10 +8,9 @@ namespace OrleansPbft.Server;
 /// Marks the silos that ran earlier at this silo's address as dead in Orleans' membership table, before this silo joins.
 /// </summary>
 /// <remarks>
-/// Orleans tries the same, but only once. If another silo changes the table at that moment, which is likely when all
-/// silos restart together, the old row stays active until the table is next refreshed, by default after a minute
-/// (findings/a-restarted-silo-leaves-its-old-row-active.sh). No other silo can join meanwhile, because a joining silo
-/// must reach every active silo.
+/// Orleans 10.4.2 tries the same, but only once. If another silo changes the table at that moment, which is likely when
+/// all silos restart together, the old row stays active until the table is next refreshed, by default after a minute.
+/// No other silo can join meanwhile, because a joining silo must reach every active silo.
 /// </remarks>
 internal sealed class PredecessorCleanup(
     ILocalSiloDetails local,

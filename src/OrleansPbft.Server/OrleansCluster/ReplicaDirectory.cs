@@ -21,8 +21,8 @@ internal sealed class ReplicaDirectory : IGrainDirectory, IGrainDirectoryResolve
     /// Selects this directory for every grain class that is marked with <see cref="RequiresReplicaAttribute"/>.
     /// </summary>
     /// <remarks>
-    /// That includes the stateless workers, such as <see cref="ClientGrain"/>. Orleans 10.4 looks them up before it places
-    /// them (findings/stateless-workers-are-looked-up.sh), so one frozen silo would block their first call on other silos.
+    /// That includes the stateless workers, such as <see cref="ClientGrain"/>. Orleans 10.4.2 looks them up before it
+    /// places them, so one frozen silo would block their first call on other silos.
     /// </remarks>
     public bool TryResolveGrainDirectory(
         GrainType grainType,

@@ -51,8 +51,8 @@ internal sealed class ReplyRouter(int maxClients = 65_536)
         {
             IReplySink[] rest = [.. SinksOf(client).Except([sink])];
 
-            // The cache keeps the value of a removed entry until thousands of newer entries have displaced it. So the
-            // value is replaced first, or a closed connection would stay in memory with all its buffers.
+            // BitFaster 2.6.1 keeps the value of a removed entry until thousands of newer entries have displaced it. So
+            // the value is replaced first, or a closed connection would stay in memory with all its buffers.
             _sinks.TryUpdate(client, rest);
             if (rest.Length == 0)
                 _sinks.TryRemove(client);

@@ -94,8 +94,8 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
                     }
             )
             {
-                // Coyote generates invalid code unless this call's result is stored in a local at once
-                // (findings/coyote-value-task.sh).
+                // Coyote 1.7.11 passes the ValueTask to a check that takes a reference. That is invalid code, unless
+                // this call's result is stored in a local at once.
                 var local = new VariableDefinition(result);
                 body.Variables.Add(local);
                 body.GetILProcessor().InsertAfter(instruction, Instruction.Create(OpCodes.Ldloc, local));
