@@ -3,7 +3,7 @@
 version: 2
 updates:
   - package-ecosystem: nuget
-    directories: [/, /apphost, /eng/packages/OrleansPbft.Templates/pbft]
+    directories: [/, /apphost, /templates/pbft]
     schedule: { interval: weekly }
     cooldown: { default-days: 7 }
     groups:

@@ -69,7 +69,7 @@ on_arm=(env DOTNET_ROOT="$work/linux-arm64" DOTNET_GCHeapHardLimit=0x40000000
 # --- Windows ---
 
 export WINEPREFIX=$work/wine WINEDEBUG=-all
-wine_shim=$PWD/tests/OrleansPbft.WineShim/bin/Debug/net10.0/OrleansPbft.WineShim.dll
+wine_shim=$PWD/tests/support/OrleansPbft.WineShim/bin/Debug/net10.0/OrleansPbft.WineShim.dll
 
 install_windows() {
   install_runtime win-x64

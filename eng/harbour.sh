@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Builds and runs tests/upgrade, the application "Harbour", for eng/try-upgrade and eng/freeze-harbour. They source it.
+# Builds and runs the application in tests/support/harbour, for eng/try-upgrade and eng/freeze-harbour. They source it.
 #
 # A *build* is a folder of $work with the console and with the application in each edition of its grains. The functions
 # below use the build that $build names, and the cluster that new_cluster has begun last.
@@ -45,7 +45,7 @@ check_out() {
     copy_files "$source" .
   else
     git -C "$root" archive "$2" | tar -x -C "$source"
-    copy_files "$source" tests/upgrade tests/frozen/harbour/grains
+    copy_files "$source" tests/support/{Directory.Build.props,harbour} tests/frozen/harbour/grains
   fi
 }
 
@@ -56,8 +56,8 @@ compile() {
   dotnet build "$folder/source/client" "${options[@]}"
   cp -rT "$folder/source/client/bin/Debug/net10.0" "$folder/console"
   for edition in "${@:2}"; do
-    dotnet build "$folder/source/tests/upgrade" "${options[@]}" "-p:Edition=$edition"
-    cp -rT "$folder/source/tests/upgrade/bin/Debug/net10.0" "$folder/$edition"
+    dotnet build "$folder/source/tests/support/harbour" "${options[@]}" "-p:Edition=$edition"
+    cp -rT "$folder/source/tests/support/harbour/bin/Debug/net10.0" "$folder/$edition"
   done
 }
 

@@ -28,7 +28,7 @@ internal sealed class GeneralsDemo(int? traitors) : Demo
             throw new UsageException(
                 $"This cluster has {size.Replicas} generals and tolerates {size.MaxFaulty} traitors. With {count} it could be damaged permanently. "
                     + "To see that, simulate it in a clone of the repository: "
-                    + $"dotnet run --project tests/OrleansPbft.Simulator -- generals --generals {size.Replicas} --traitors {count}"
+                    + $"dotnet run --project tests/support/OrleansPbft.Simulator -- generals --generals {size.Replicas} --traitors {count}"
             );
         }
 

@@ -40,7 +40,7 @@ public sealed class FrozenLocalClusterTests : IDisposable
         Assert.Equal("3"u8.ToArray(), await StartAndIncrementAsync(savesState: false));
     }
 
-    /// <summary>The application in tests/upgrade says what its data must be. The archive has its throwaway keys.</summary>
+    /// <summary>The application in tests/support/harbour says what its data must be. The archive has its throwaway keys.</summary>
     [Theory, MemberData(nameof(Harbours))]
     public async Task A_killed_harbour_has_all_its_data_and_completes_its_waiting_work(string release)
     {

@@ -359,7 +359,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             """<Project><PropertyGroup><TargetPath>$(MSBuildProjectFullPath)</TargetPath></PropertyGroup><Target Name="Build" /></Project>""",
             TestContext.Current.CancellationToken
         );
-        var template = Path.Combine(Repository.Root, "eng/packages/OrleansPbft.Templates/pbft/PbftApp.Silo");
+        var template = Path.Combine(Repository.Root, "templates/pbft/PbftApp.Silo");
         File.Copy(Path.Combine(template, ProjectDefaults.FileName), Path.Combine(project, ProjectDefaults.FileName));
         var start = new System.CommandLine.Command("start");
         var options = new StartOptions(start);

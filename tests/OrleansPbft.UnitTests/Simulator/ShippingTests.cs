@@ -11,7 +11,7 @@ public sealed class ShippingTests
     [Fact]
     public void No_shipped_project_refers_to_the_simulator_or_anything_else_in_tests()
     {
-        string[] shipped = ["src", "silo", "client", "eng/packages"];
+        string[] shipped = ["src", "silo", "client", "eng/packages", "templates"];
         var references = shipped
             .SelectMany(static folder =>
                 Directory.EnumerateFiles(Path.Combine(Repository.Root, folder), "*.csproj", SearchOption.AllDirectories)

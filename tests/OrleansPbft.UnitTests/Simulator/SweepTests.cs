@@ -98,7 +98,7 @@ public sealed class SweepTests(ITestOutputHelper output)
 
         Assert.Contains("n5 before n4", failure.Message, StringComparison.Ordinal);
         Assert.Contains(
-            "Replay: dotnet run --project tests/OrleansPbft.Simulator -- simulate --plan seed=7\n",
+            "Replay: dotnet run --project tests/support/OrleansPbft.Simulator -- simulate --plan seed=7\n",
             failure.Message + "\n",
             StringComparison.Ordinal
         );

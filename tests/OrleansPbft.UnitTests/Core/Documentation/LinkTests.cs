@@ -71,7 +71,7 @@ public sealed partial class LinkTests
     [Fact]
     public void No_message_names_a_path_of_the_repository()
     {
-        string[] shipped = ["src", "client", "deploy/grafana", "deploy/prometheus", "eng/packages"];
+        string[] shipped = ["src", "client", "deploy/grafana", "deploy/prometheus", "eng/packages", "templates"];
         var messages =
             from folder in shipped
             from file in Repository.FilesBelow(Path.Combine(Repository.Root, folder))

@@ -8,9 +8,9 @@ public sealed partial class SnippetTests
 {
     private static readonly string[] Sources =
     [
-        .. Find("tests/OrleansPbft.Snippets", "*.cs")
+        .. Find("tests/support/OrleansPbft.Snippets", "*.cs")
             .Concat(Find("samples", "*.cs"))
-            .Concat(Find("eng/packages", "*.cs"))
+            .Concat(Find("templates", "*.cs"))
             .Concat(Find("tests", "*GuideTests.cs"))
             .Select(File.ReadAllText),
     ];
@@ -32,7 +32,7 @@ public sealed partial class SnippetTests
 
         Assert.True(
             missing is [],
-            $"Copy this code into the page's file in tests/OrleansPbft.Snippets:\n{string.Join('\n', missing)}"
+            $"Copy this code into the page's file in tests/support/OrleansPbft.Snippets:\n{string.Join('\n', missing)}"
         );
         Assert.True(blocks.Count > 50, $"Only {blocks.Count} blocks were found.");
     }

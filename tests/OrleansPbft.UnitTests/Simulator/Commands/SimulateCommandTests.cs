@@ -62,7 +62,7 @@ public sealed class SimulateCommandTests
         Assert.InRange(sweep.Json.GetProperty("failed").GetInt32(), 1, 12);
         var replay = sweep.Json.GetProperty("smallest").GetString()!;
         Assert.StartsWith(
-            "dotnet run --project tests/OrleansPbft.Simulator -- simulate --plan seed=",
+            "dotnet run --project tests/support/OrleansPbft.Simulator -- simulate --plan seed=",
             replay,
             StringComparison.Ordinal
         );
