@@ -16,7 +16,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [sweeps, soaks, mutants, models, lint, races, fuzz, packages, freeze, platforms, deploy, hosts, faults]
+        part: [sweeps, soaks, mutants, models, lint, races, fuzz, packages, freeze, upgrade, platforms, deploy, hosts, faults]
         include:
           # These make network namespaces.
           - { part: deploy, root: true }
@@ -27,6 +27,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
+          fetch-depth: 0 # the part upgrade builds the released commit
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:

@@ -3,7 +3,7 @@ namespace OrleansPbft.Core;
 /// <summary>The versions of formats and behaviour that this build supports (docs/reference/compatibility.md).</summary>
 /// <remarks>
 /// Replicas with different builds must behave alike. So a change to a message, a journal record, a result, a digest, or
-/// a price in <see cref="Work"/> needs a new version, from 1.0.0 on. The change must apply only while
+/// a price in <see cref="Work"/> needs a new version. The change must apply only while
 /// <see cref="ProtocolOptions.FormatVersion"/> is at least that version.
 /// Services and grains take the version from <see cref="OperationContext.FormatVersion"/> instead, because a local
 /// cluster that has raised its version still replays the batches of the older version.
