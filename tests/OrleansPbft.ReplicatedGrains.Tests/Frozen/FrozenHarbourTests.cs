@@ -1,3 +1,4 @@
+using System.Text.Json;
 using Harbour;
 using OrleansPbft.Storage;
 using OrleansPbft.Testing;
@@ -17,7 +18,7 @@ public sealed class FrozenHarbourTests : IDisposable
         typeof(Vessel),
         typeof(Berth),
         typeof(Office),
-        typeof(Logbook),
+        typeof(Harbour.Logbook),
         typeof(Harbour.Tally),
     ];
 
@@ -65,8 +66,9 @@ public sealed class FrozenHarbourTests : IDisposable
     {
         var ending = TestContext.Current.CancellationToken;
         var grains = new ReplicatedGrainTester(Grains);
-        grains.Import(await File.ReadAllTextAsync(Path.Combine(release, "export.jsonl"), ending), "field:Vessel.0");
-        grains.SignInAs("clerk@port", "clerk");
+        var export = Path.Combine(release, "export.jsonl");
+        grains.Import(await File.ReadAllTextAsync(export, ending), "field:Vessel.0");
+        grains.Client = FindClient(export, "clerk@port");
         var office = grains.GetGrain<IOffice>(Office.Name);
         await office.SetRate("NOK", 0.5m);
         await office.SetRate("ISK", 2);
@@ -75,10 +77,10 @@ public sealed class FrozenHarbourTests : IDisposable
         grains.RunScheduledWork();
 
         Assert.Equal("ada@port; 12.50; first imported; first", await grains.GetGrain<IVessel>("anna").Describe());
-        Assert.Equal("first imported; 2", await grains.GetGrain<ILogbook>(Office.Name).Read());
+        Assert.Equal("first imported; 2", await grains.GetGrain<Harbour.ILogbook>(Office.Name).Read());
         var owned = await grains.FindKeysAsync(IVessel.ByOwner, ValueRange.Of("ada@port"), cancellationToken: ending);
         Assert.Equal(["anna", "late", "stuck"], owned.Keys);
-        grains.SignInAs("ada@port");
+        grains.Client = FindClient(export, "ada@port");
         var history = await grains.GetHistoryAsync<IVessel>("anna", new() { OldestFirst = true, Limit = 4 }, ending);
         Assert.Equal(["Register", "Sell", "Sell", "Sell"], history.Entries.Select(static entry => entry.Method));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetStateAsync<IVessel>("wreck", ending));
@@ -100,6 +102,13 @@ public sealed class FrozenHarbourTests : IDisposable
         VerifiedReceipt Verify(string name) =>
             Receipt.Verify(File.ReadAllText(Path.Combine(release, $"{name}.tlog-proof")), trusted);
     }
+
+    private static ClientId FindClient(string export, string name) =>
+        File.ReadLines(export)
+            .Select(static line => JsonElement.Parse(line))
+            .Where(row => row.TryGetProperty("key", out var key) && key.ValueEquals($"~client-name/{name}"))
+            .Select(static row => ClientId.Parse(row.GetProperty("json").GetString()!))
+            .Single();
 
     private FrozenReplay Replay(Type[] grains, string release, string archive, string journal)
     {

@@ -3,7 +3,6 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Node;
-using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
 using OrleansPbft.Storage;
