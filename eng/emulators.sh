@@ -7,12 +7,12 @@ export DOTNET_EnableWriteXorExecute=0 # the emulators do not support the second 
 # install_runtime RID: assembles .NET in $work/RID from Microsoft's runtime packs, in the version that this machine has.
 install_runtime() {
   local rid=$1 root=$work/$1 version packages framework
-  version=$(dotnet --list-runtimes | awk '/^Microsoft.NETCore.App 10\./ { version = $2 } END { print version }')
+  version=$(dotnet --list-runtimes | awk '/^Microsoft.NETCore.App 11\./ { version = $2 } END { print version }')
   mkdir -p "$root/host/fxr/$version"
   cat >"$root/packs.csproj" <<END
 <Project Sdk="Microsoft.NET.Sdk">
   <PropertyGroup>
-    <TargetFramework>net10.0</TargetFramework>
+    <TargetFramework>net11.0</TargetFramework>
   </PropertyGroup>
   <ItemGroup>
     <PackageDownload Include="Microsoft.NETCore.App.Runtime.$rid" Version="[$version]" />
@@ -69,7 +69,7 @@ on_arm=(env DOTNET_ROOT="$work/linux-arm64" DOTNET_GCHeapHardLimit=0x40000000
 # --- Windows ---
 
 export WINEPREFIX=$work/wine WINEDEBUG=-all
-wine_shim=$PWD/tests/support/OrleansPbft.WineShim/bin/Debug/net10.0/OrleansPbft.WineShim.dll
+wine_shim=$PWD/tests/support/OrleansPbft.WineShim/bin/Debug/net11.0/OrleansPbft.WineShim.dll
 
 install_windows() {
   install_runtime win-x64

@@ -25,7 +25,7 @@ jobs:
           global-json-file: global.json
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - run: eng/audit nuget npm
       # A new major version of some package is no reason to hold up a change or a release.
       - if: ${{ !cancelled() && contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name) }}

@@ -35,7 +35,7 @@ jobs:
           global-json-file: global.json
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - run: .ci/run ${{ matrix.part }}
 
   # The README's commands in each system's own shell. Tests that need Linux or a missing program are skipped.
@@ -48,7 +48,7 @@ jobs:
           - { name: windows, runner: windows-2025, programs: node npm }
           - { name: macos, runner: macos-15, programs: bash icu node npm openssl tzdata }
           - { name: arm, runner: ubuntu-24.04-arm, programs: bash icu node npm openssl tzdata }
-          - { name: alpine, runner: ubuntu-24.04, image: "mcr.microsoft.com/dotnet/sdk:10.0-alpine", programs: bash icu tzdata }
+          - { name: alpine, runner: ubuntu-24.04, image: "mcr.microsoft.com/dotnet/sdk:11.0-alpine", programs: bash icu tzdata }
     runs-on: ${{ matrix.runner }}
     container:
       image: ${{ matrix.image }} # without an image, the job runs on the runner itself

@@ -17,9 +17,9 @@ internal sealed class Checkout(string name, string folder)
 
     public string Folder => folder;
 
-    public BuiltProgram Silo => new($"{folder}/silo/bin/{Configuration}/net10.0/OrleansPbft.SiloProgram.dll");
+    public BuiltProgram Silo => new($"{folder}/silo/bin/{Configuration}/net11.0/OrleansPbft.SiloProgram.dll");
 
-    public BuiltProgram Console => new($"{folder}/client/bin/{Configuration}/net10.0/OrleansPbft.ClientConsole.dll");
+    public BuiltProgram Console => new($"{folder}/client/bin/{Configuration}/net11.0/OrleansPbft.ClientConsole.dll");
 
     /// <summary>The current load process, compiled against this version's client library.</summary>
     public BuiltProgram Load =>

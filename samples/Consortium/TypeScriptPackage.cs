@@ -8,7 +8,7 @@ namespace Consortium;
 internal static class TypeScriptPackage
 {
     private const string Advice =
-        "This sample needs Node.js 20.19 or newer with npm, to build the package that signs in the browser. "
+        "This sample needs Node.js 26 or newer with npm, to build the package that signs in the browser. "
         + "Install both from https://nodejs.org (Debian: apt-get install nodejs npm).";
 
     private static readonly string Folder = (string)AppContext.GetData(nameof(TypeScriptPackage))!;

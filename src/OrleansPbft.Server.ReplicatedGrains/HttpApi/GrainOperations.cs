@@ -82,14 +82,14 @@ internal sealed partial class GrainOperations(OpenApiDocument document)
             .Append(codec.Type)
             .All(type => type.IsAbstract || MemberDefaults.Of(type)?.Has(member) == true);
 
-    private static Dictionary<string, OpenApiMediaType> Content(
+    private static Dictionary<string, IOpenApiMediaType> Content(
         IOpenApiSchema schema,
         string type = "application/json"
-    ) => new() { [type] = new() { Schema = schema } };
+    ) => new() { [type] = new OpenApiMediaType { Schema = schema } };
 
     private static OpenApiResponses WithSuccess(
         OpenApiOperation general,
-        Dictionary<string, OpenApiMediaType> content
+        Dictionary<string, IOpenApiMediaType> content
     ) =>
         new(general.Responses!)
         {

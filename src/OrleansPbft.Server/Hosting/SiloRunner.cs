@@ -31,7 +31,7 @@ internal static class SiloRunner
         try
         {
             using var watchdog = new ShutdownWatchdog(); // it also covers the disposal of the application
-            await using var app = Build(arguments, configure, localDefaults);
+            await using var app = await BuildAsync(arguments, configure, localDefaults);
             watchdog.Watch(app, errors);
             if (!await TryStartAsync(app))
                 return SiloExitCode.Done;
@@ -127,7 +127,7 @@ internal static class SiloRunner
 
             """;
 
-    private static WebApplication Build(
+    private static async Task<WebApplication> BuildAsync(
         string[] arguments,
         Action<ISiloBuilder>? configure,
         Action<PbftOptions>? localDefaults
@@ -194,19 +194,19 @@ internal static class SiloRunner
         builder.AddEndpoints(settings, isFederation ? folder : null);
 
         var app = builder.Build();
-        RequireValid(app.Services, settings);
+        await RequireValidAsync(app.Services, settings);
         app.MapEndpoints(app.Services.GetRequiredService<SiloServices>());
         return app;
     }
 
     /// <summary>Collects all problems of the configuration before anything starts.</summary>
     /// <exception cref="OptionsValidationException">There is a problem.</exception>
-    private static void RequireValid(IServiceProvider services, EndpointSettings settings)
+    private static async Task RequireValidAsync(IServiceProvider services, EndpointSettings settings)
     {
         var problems = new List<string>();
         try
         {
-            services.GetRequiredService<IStartupValidator>().Validate();
+            await services.GetRequiredService<IAsyncStartupValidator>().ValidateAsync();
         }
         catch (OptionsValidationException refused)
         {

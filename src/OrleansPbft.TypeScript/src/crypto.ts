@@ -14,7 +14,7 @@ const derInteger = 0x02;
 
 export function subtle(): SubtleCrypto {
   const found = (globalThis as { crypto?: Partial<Crypto> }).crypto?.subtle;
-  if (!found) throw new Error('WebCrypto is missing. Serve the page over HTTPS or from localhost, or use Node.js 20+.');
+  if (!found) throw new Error('WebCrypto is missing. Serve the page over HTTPS or from localhost, or use Node.js 26+.');
   return found;
 }
 

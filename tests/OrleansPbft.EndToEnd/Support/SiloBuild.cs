@@ -31,7 +31,7 @@ internal static class SiloBuild
                 <Project Sdk="Microsoft.NET.Sdk">
                   <PropertyGroup>
                     <OutputType>Exe</OutputType>
-                    <TargetFramework>net10.0</TargetFramework>
+                    <TargetFramework>net11.0</TargetFramework>
                     <ImplicitUsings>enable</ImplicitUsings>
                     <Nullable>enable</Nullable>
                     <NuGetAudit>false</NuGetAudit>
@@ -53,7 +53,7 @@ internal static class SiloBuild
             ["build", folder, "-c", configuration, "-nodeReuse:false", .. options]
         );
         Assert.True(await build.ExitAsync(limit: TimeSpan.FromMinutes(10)) == 0, build.Output);
-        return Path.Combine(folder, "bin", configuration, "net10.0", "Purses.dll");
+        return Path.Combine(folder, "bin", configuration, "net11.0", "Purses.dll");
     }
 
     private static string OrleansVersion() =>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using Harbour;
 using OrleansPbft.Storage;
@@ -107,7 +108,9 @@ public sealed class FrozenHarbourTests : IDisposable
         File.ReadLines(export)
             .Select(static line => JsonElement.Parse(line))
             .Where(row => row.TryGetProperty("key", out var key) && key.ValueEquals($"~client-name/{name}"))
-            .Select(static row => ClientId.Parse(row.GetProperty("json").GetString()!))
+            .Select(static row => new ClientId(
+                UInt128.Parse(row.GetProperty("json").GetString()!, NumberStyles.HexNumber, null)
+            ))
             .Single();
 
     private FrozenReplay Replay(Type[] grains, string release, string archive, string journal)
