@@ -1,8 +1,9 @@
 # shellcheck shell=bash
 # Builds and runs the application in tests/support/harbour, for eng/try-upgrade and eng/freeze-harbour. They source it.
 #
-# A *build* is a folder of $work with the console and with the application in each edition of its grains. The functions
-# below use the build that $build names, and the cluster that new_cluster has begun last.
+# A *build* is a folder of $work with the console, the application in each edition of its grains, and a link to the
+# `dotnet` that runs them. The functions below use the build that $build names, and the cluster that new_cluster has
+# begun last.
 root=$(cd "$(dirname "${BASH_SOURCE[0]}")/.." && pwd)
 work=$(mktemp -d)
 port=${PBFT_HARBOUR_PORT:-7700} # and the next three, each also plus 10 for HTTP, and plus 1,000 for Orleans' gateways
@@ -37,9 +38,22 @@ copy_files() {
     tar -c --null --ignore-failed-read -T -) | tar -x -C "$1"
 }
 
+# find_dotnet MAJOR: prints the path of a `dotnet` with that SDK. If the machine has none, it installs conda-forge's.
+find_dotnet() {
+  if grep -q "^$1\." <<<"$(dotnet --list-sdks)"; then
+    command -v dotnet
+  elif command -v micromamba >/dev/null; then
+    micromamba create --yes --quiet --prefix "$work/dotnet-$1" --channel conda-forge "dotnet=$1" >&2
+    echo "$work/dotnet-$1/lib/dotnet/dotnet"
+  else
+    echo "The release needs the .NET $1 SDK. Install it beside the newer one, or install micromamba." >&2
+    return 1
+  fi
+}
+
 # check_out BUILD [COMMIT]: gets the product from a commit or from the working tree, and today's application.
 check_out() {
-  local source=$work/$1/source
+  local source=$work/$1/source dotnet
   mkdir -p "$source"
   if [ $# -eq 1 ]; then
     copy_files "$source" .
@@ -47,21 +61,29 @@ check_out() {
     git -C "$root" archive "$2" | tar -x -C "$source"
     copy_files "$source" tests/support/{Directory.Build.props,harbour} tests/frozen/harbour/grains
   fi
+  dotnet=$(find_dotnet "$(jq -r '.sdk.version | split(".")[0]' "$source/global.json")")
+  ln -s "$dotnet" "$work/$1/dotnet"
 }
 
 # compile BUILD EDITION...
 compile() {
-  local folder=$work/$1 edition options=(--verbosity quiet -p:RunAnalyzers=false)
+  local edition
   step "build $1"
-  dotnet build "$folder/source/client" "${options[@]}"
-  cp -rT "$folder/source/client/bin/Debug/net10.0" "$folder/console"
-  for edition in "${@:2}"; do
-    dotnet build "$folder/source/tests/support/harbour" "${options[@]}" "-p:Edition=$edition"
-    cp -rT "$folder/source/tests/support/harbour/bin/Debug/net10.0" "$folder/$edition"
-  done
+  compile_project "$1" client console
+  for edition in "${@:2}"; do compile_project "$1" tests/support/harbour "$edition" "-p:Edition=$edition"; done
 }
 
-pbft() { dotnet "$work/$build/console/OrleansPbft.ClientConsole.dll" --timeout 120 "$@"; }
+# compile_project BUILD PROJECT NAME [OPTION...]: builds a project, and moves its output to the build's folder of that name.
+compile_project() (
+  cd "$work/$1/source" || return
+  build=$1 run_dotnet build "$2" --verbosity quiet -p:RunAnalyzers=false "${@:4}"
+  mv -T "$2"/bin/Debug/net* "$work/$1/$3"
+)
+
+run_dotnet() { "$work/$build/dotnet" "$@"; }
+
+# The console of a release may need an older .NET than the application that uses the release.
+pbft() { "$(realpath "$work/$build/console")/../dotnet" "$work/$build/console/OrleansPbft.ClientConsole.dll" --timeout 120 "$@"; }
 
 # application EDITION: prints the path of the application's assembly.
 application() { echo "$work/$build/$1/Harbour.dll"; }
@@ -84,13 +106,13 @@ new_cluster() {
   local options=(--service "Grains,KeyValueStore" --option LedgerMiB=16 --option CheckpointInterval=8)
   [ "$kind" != orleans ] || options+=(--orleans)
   pbft cluster start "${options[@]}" --port "$port" --http-port $((port + 10)) --role-authority "$authority" \
-    -- dotnet "$(application 1)"
+    -- "$work/$build/dotnet" "$(application 1)"
 }
 
 endpoint_of() { echo "http://127.0.0.1:$((port + 10 + ${1#replica-}))"; }
 
 # callers STEP [SETTING...]: runs a step of the application's callers.
-callers() { dotnet "$(application 2)" "$1" --Files callers "${route[@]}" "${@:2}"; }
+callers() { run_dotnet "$(application 2)" "$1" --Files callers "${route[@]}" "${@:2}"; }
 
 # Until the gate opens, no silo answers a request of the outbox.
 close_gate() { touch gate; }
@@ -100,7 +122,7 @@ open_gate() { rm gate; }
 # start_local EDITION [SETTING...]. FrozenLocalClusterTests starts a recorded cluster with the same settings.
 start_local() {
   : >silo.log
-  dotnet "$(application "$1")" --Urls "$(endpoint_of replica-0)" --Pbft:JournalDirectory data \
+  "$work/$build/dotnet" "$(application "$1")" --Urls "$(endpoint_of replica-0)" --Pbft:JournalDirectory data \
     --Pbft:Service Grains,KeyValueStore --Pbft:LedgerMiB 16 --Pbft:CheckpointInterval 8 \
     --Pbft:RoleAuthority "$authority" "${@:2}" >>silo.log 2>&1 &
   local_silo=$!
@@ -145,11 +167,11 @@ silos_have_ended() { ! grep -qE 'running, process|stopping' <<<"$(pbft cluster l
 upgrade_grains() {
   local member
   for member in "${members[@]}"; do
-    as_member "$member" cluster upgrade check "${@:2}" -- dotnet "$(application "$1")"
+    as_member "$member" cluster upgrade check "${@:2}" -- "$work/$build/dotnet" "$(application "$1")"
   done
   as_member replica-0 cluster upgrade propose "${@:2}" --json | approve
   await "the silos have ended for the upgrade" silos_have_ended
-  pbft cluster start -- dotnet "$(application "$1")"
+  pbft cluster start -- "$work/$build/dotnet" "$(application "$1")"
 }
 
 # tell_story KIND [FOLDER]: leaves a running cluster with edition 2, in which work is held and requests wait.

@@ -32,6 +32,7 @@ jobs:
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
+          dotnet-version: 10.0.x # for the released commit
       - if: ${{ !matrix.root }}
         run: eng/nightly --long "$PART"
       - if: ${{ matrix.root }}
