@@ -131,7 +131,7 @@ internal sealed record ConsoleIo
     {
         if (!ReadsTerminal)
             return;
-        await Errors.WriteLineAsync($"{warning} Type 'yes' to continue.");
+        await Errors.WriteLineAsync($"{warning} Type 'yes' to continue.", CancellationToken.None);
         if ((await Input.ReadLineAsync(cancellationToken))?.Trim() != "yes")
             throw new UsageException("That was not confirmed. Nothing was changed.");
     }

@@ -54,7 +54,8 @@ internal sealed class ConsoleProgram
         catch (IOException failure) // a command reports its own files, so this is the output, as on a full disk
         {
             await io.Errors.WriteLineAsync(
-                $"The output cannot be written: {failure.Message.TrimEnd('.')}. Whatever the command has changed stays changed."
+                $"The output cannot be written: {failure.Message.TrimEnd('.')}. Whatever the command has changed stays changed.",
+                CancellationToken.None
             );
             return ExitCode.Failure;
         }

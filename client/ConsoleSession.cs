@@ -37,7 +37,8 @@ internal sealed class ConsoleSession(TextWriter notices) : IAsyncDisposable
         if (_cluster is { } before && before != cluster.Id)
         {
             await notices.WriteLineAsync(
-                $"This is a different cluster than before: {cluster.Id}. It does not have the entries of {before}."
+                $"This is a different cluster than before: {cluster.Id}. It does not have the entries of {before}.",
+                CancellationToken.None
             );
         }
 

@@ -62,10 +62,10 @@ internal sealed class PollingView<T>(
             if (text == written)
                 continue;
             if (!isJson && written.Length > 0)
-                await io.Output.WriteLineAsync();
+                await io.Output.WriteLineAsync(CancellationToken.None);
             if (!isJson)
-                await io.Output.WriteLineAsync($"at {Now}");
-            await io.Output.WriteLineAsync(text);
+                await io.Output.WriteLineAsync($"at {Now}", CancellationToken.None);
+            await io.Output.WriteLineAsync(text, CancellationToken.None);
             await io.Output.FlushAsync(CancellationToken.None);
             written = text;
         } while (await PollAsync(cancelled));

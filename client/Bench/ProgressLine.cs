@@ -19,7 +19,8 @@ internal sealed class ProgressLine(string phase, TimeSpan? duration, long? opera
     public async Task ShowWhileAsync(Task work, BenchTally[] tallies, ConsoleIo io)
     {
         var began = io.Time.GetTimestamp();
-        while (await Task.WhenAny(work, Task.Delay(RefreshInterval, io.Time)) != work)
+        using var timer = new PeriodicTimer(RefreshInterval, io.Time);
+        while (await Task.WhenAny(work, timer.WaitForNextTickAsync().AsTask()) != work)
         {
             var done = tallies.Sum(static tally => tally.Reads + tally.Writes);
             io.ShowProgress(At(io.Time.GetElapsedTime(began), done, tallies.Sum(static tally => tally.Failed)));

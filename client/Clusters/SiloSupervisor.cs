@@ -116,6 +116,9 @@ internal static class SiloSupervisor
         }
     }
 
-    private static async Task<bool> EndsWithinAsync(Task task, TimeSpan limit) =>
-        await Task.WhenAny(task, Task.Delay(limit)) == task;
+    private static async Task<bool> EndsWithinAsync(Task task, TimeSpan limit)
+    {
+        await task.WaitAsync(limit).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return task.IsCompleted;
+    }
 }

@@ -65,11 +65,14 @@ internal static class EventsCommand
                     last = what.Id;
                 }
 
-                await io.Errors.WriteLineAsync("The silo ended the stream. Waiting for it.");
+                await io.Errors.WriteLineAsync("The silo ended the stream. Waiting for it.", CancellationToken.None);
             }
             catch (PbftConnectionException lost)
             {
-                await io.Errors.WriteLineAsync(TerminalWriter.EscapeLine($"{lost.Message} Waiting for it."));
+                await io.Errors.WriteLineAsync(
+                    TerminalWriter.EscapeLine($"{lost.Message} Waiting for it."),
+                    CancellationToken.None
+                );
             }
             catch (OperationCanceledException) when (cancelled.IsCancellationRequested)
             {
@@ -85,7 +88,8 @@ internal static class EventsCommand
             io.Output.WriteLineAsync(
                 asJson
                     ? JsonSerializer.Serialize(what, TraceJson.Default.EventDocument)
-                    : Screen.Wrap(LineOf(what), io.Columns)
+                    : Screen.Wrap(LineOf(what), io.Columns),
+                CancellationToken.None
             );
     }
 }

@@ -134,7 +134,8 @@ internal static class GrainsCommand
                         await context.Io.Output.WriteLineAsync(
                             context.Options.IsJson(parse)
                                 ? JsonSerializer.Serialize(published with { Stored = null }, GrainClient.Json)
-                                : LineOf(published)
+                                : LineOf(published),
+                            CancellationToken.None
                         );
                     if (parse.GetValue(once) && !page.HasMore)
                         break;

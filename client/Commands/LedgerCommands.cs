@@ -62,7 +62,8 @@ internal static class LedgerCommands
 
             if (receipt.Body.IsEmpty)
                 await context.Io.Errors.WriteLineAsync(
-                    $"This receipt does not say what was called, because {whyOmitted}"
+                    $"This receipt does not say what was called, because {whyOmitted}",
+                    CancellationToken.None
                 );
             if (parse.GetValue(output) is not { } file)
                 return CommandOutput.Bytes(Encoding.UTF8.GetBytes($"{receipt}"), new { receipt = $"{receipt}" });

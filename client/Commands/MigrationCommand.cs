@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json.Serialization.Metadata;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -59,7 +58,7 @@ internal static class MigrationCommand
             silo,
             $"/v1/grains/{Uri.EscapeDataString(type)}/migration"
                 + (after is null ? "" : $"?after={Uri.EscapeDataString(after)}"),
-            (JsonTypeInfo<MigrationStatus>)GrainClient.Json.GetTypeInfo(typeof(MigrationStatus)),
+            GrainClient.Json.GetTypeInfo<MigrationStatus>(),
             cancelled
         );
 }

@@ -20,9 +20,9 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
     {
         if (pauses && _steps.Count > 0)
         {
-            await io.Output.WriteAsync("\n[Press Enter to continue] ");
+            await io.Output.WriteAsync("\n[Press Enter to continue] ", CancellationToken.None);
             await io.EnterAsync(cancellationToken);
-            await io.Output.WriteLineAsync();
+            await io.Output.WriteLineAsync(CancellationToken.None);
         }
 
         cancellationToken.ThrowIfCancellationRequested();

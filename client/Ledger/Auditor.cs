@@ -110,7 +110,8 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
                 if (first <= next)
                     throw;
                 await io.Errors.WriteLineAsync(
-                    $"The entries {next} to {first - 1} are no longer retained, so their calls are not archived."
+                    $"The entries {next} to {first - 1} are no longer retained, so their calls are not archived.",
+                    CancellationToken.None
                 );
                 next = first;
             }

@@ -25,7 +25,10 @@ internal sealed class CommandPrompt(
     {
         if (io.ReadsTerminal)
         {
-            await io.Output.WriteLineAsync("'help' lists the commands, Tab completes, and 'exit' leaves.");
+            await io.Output.WriteLineAsync(
+                "'help' lists the commands, Tab completes, and 'exit' leaves.",
+                CancellationToken.None
+            );
         }
 
         var terminal = io.ReadsTerminal
@@ -40,7 +43,7 @@ internal sealed class CommandPrompt(
             if (line.AsSpan().TrimStart() is [] or ['#', ..])
                 continue;
             if (!LineWords.TrySplit(line, out var words, out var problem))
-                await io.Errors.WriteLineAsync(problem);
+                await io.Errors.WriteLineAsync(problem, CancellationToken.None);
             if (words is ["exit"] or ["quit"])
                 break;
             var code = problem is null ? await RunInterruptiblyAsync(words, cancellationToken) : ExitCode.Usage;

@@ -86,9 +86,7 @@ public static class JsonReplacements
     /// does that work, and all replicas must charge a call the same amount.
     /// </summary>
     private static JsonTypeInfo<T> ContractOf<T>(JsonSerializerOptions? options) =>
-        GrainMeter.Paused(() =>
-            (JsonTypeInfo<T>)Portable.GetValue(options ?? JsonSerializerOptions.Default, Derive).GetTypeInfo(typeof(T))
-        );
+        GrainMeter.Paused(() => Portable.GetValue(options ?? JsonSerializerOptions.Default, Derive).GetTypeInfo<T>());
 
     private static JsonSerializerOptions Derive(JsonSerializerOptions options)
     {
