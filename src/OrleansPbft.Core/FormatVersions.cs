@@ -11,7 +11,7 @@ namespace OrleansPbft.Core;
 internal static class FormatVersions
 {
     /// <summary>This build runs every version from 1 to this.</summary>
-    public const int Newest = 1;
+    public const int Newest = 2;
 
     /// <summary>
     /// Returns an error message if the cluster's format version is too new for this build, and otherwise null.
