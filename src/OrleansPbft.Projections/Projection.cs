@@ -154,6 +154,12 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         {
             await FollowAsync(stoppingToken);
         }
+        // The host would throw these from its StopAsync. The next start repeats the step that the stop has cut off.
+        catch (Exception failure) when (stoppingToken.IsCancellationRequested)
+        {
+            if (failure is not OperationCanceledException)
+                _log.Failed(failure, Name);
+        }
         finally
         {
             await DisposeOwnClientAsync();

@@ -88,7 +88,8 @@ public sealed class DifferentialTests : IDisposable
         }
         catch (Exception problem)
         {
-            return $"{problem.GetType().Name}: {problem.Message.ReplaceLineEndings("\n")}";
+            // .NET's overloads for spans and for sequences differ in the full stop of "Sequence contains no elements".
+            return $"{problem.GetType().Name}: {problem.Message.ReplaceLineEndings("\n").TrimEnd('.')}";
         }
     }
 

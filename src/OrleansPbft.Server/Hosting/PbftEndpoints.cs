@@ -69,6 +69,7 @@ public static class PbftEndpoints
                     Hosts = settings.Http.HostNames,
                 }
             );
+        builder.Services.AddSingleton<IHttpContextFactory, HostDecodingContextFactory>();
         HttpSampling.AddTo(builder.Services, static context =>
             Caller.Of(context) is { IsOperator: false, IsApplication: false }
         );

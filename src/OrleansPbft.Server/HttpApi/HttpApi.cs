@@ -56,6 +56,10 @@ internal static class HttpApi
         services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
         services.AddExceptionHandler<ProblemMapper>();
+        // Generators of clients, such as NSwag and openapi-typescript, do not promise to read the default version 3.2.
+        services.Configure<OpenApiOptions>("v1", static openApi =>
+            openApi.OpenApiVersion = OpenApiSpecVersion.OpenApi3_1
+        );
         services.AddOpenApi("v1", static openApi => openApi
                 .AddOperationTransformer(RequestGuard.DescribeAsync)
                 .AddOperationTransformer(DescribeInputsAsync)

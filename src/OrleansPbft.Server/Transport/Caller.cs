@@ -97,7 +97,7 @@ internal sealed class Caller
 
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, HttpAccess access)
     {
-        var host = HostOf(request).Host;
+        var host = request.Host.Host;
         var isLocalName = host.Length == 0 || IsLocalName(host); // only non-browser callers omit the host
         var header = request.Headers.Authorization.ToString();
         var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
@@ -128,18 +128,6 @@ internal sealed class Caller
         };
     }
 
-    private static HostString HostOf(HttpRequest request)
-    {
-        try
-        {
-            return request.Host;
-        }
-        catch (ArgumentException) // a name that cannot be decoded is one more unknown name, and no error to log
-        {
-            return new(request.Headers.Host.ToString());
-        }
-    }
-
     private static bool IsOfAnotherSite(HttpRequest request)
     {
         var site = request.Headers["Sec-Fetch-Site"];
@@ -149,7 +137,7 @@ internal sealed class Caller
         return origin.Count > 0
             && !(
                 Uri.TryCreate(origin.ToString(), UriKind.Absolute, out var uri)
-                && string.Equals(uri.Authority, HostOf(request).Value, StringComparison.OrdinalIgnoreCase)
+                && string.Equals(uri.Authority, request.Host.Value, StringComparison.OrdinalIgnoreCase)
             );
     }
 

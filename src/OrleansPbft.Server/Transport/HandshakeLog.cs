@@ -40,7 +40,7 @@ internal sealed class HandshakeLog(TimeProvider time, ILogger log)
                 "Its TLS handshake was complete. The caller may have given up waiting, or may expect another key: its own error says which.",
             { HandshakeFailure: AuthenticationException or CryptographicException } failed =>
                 $"Its TLS handshake failed: {failed.HandshakeFailure.GetBaseException().Message.TrimEnd('.')}. "
-                    + "A load balancer must forward TCP unchanged, without the PROXY protocol: see 'pbft docs hosting networks'.",
+                    + "The caller may expect another key: its own error says so. A load balancer must forward TCP unchanged, without the PROXY protocol: see 'pbft docs hosting networks'.",
             _ => "It was closed, or timed out, before the end of the TLS handshake. A load balancer's checks do that.",
         };
         log.NothingAsked(connection.RemoteEndPoint, cause, unsaid);

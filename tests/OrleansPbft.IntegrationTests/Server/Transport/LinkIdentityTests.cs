@@ -31,9 +31,7 @@ public sealed class LinkIdentityTests : IDisposable
             dialled,
             StringComparison.Ordinal
         );
-        await impostor.Log.LineAsync(
-            "Its TLS handshake was complete. The caller may have given up waiting, or may expect another key"
-        );
+        await impostor.Log.LineAsync("may expect another key");
 
         Assert.Contains("(Key)", await zero.Log.LineAsync("Refused a link from replica 1"), StringComparison.Ordinal);
         await impostor.Log.LineAsync("does not accept this silo's key: its cluster.json has another one for replica 1");

@@ -19,8 +19,8 @@ public sealed class ConfigurationRulesTests
     [InlineData("option:MaxRequestBytes", "4096", "MaxRequestBytes can only be raised")]
     [InlineData("option:CallIdRetentionSeconds", "59", "60 or more")]
     [InlineData("option:LogWindow", "5", "LogWindow (5)")]
-    [InlineData("option:FormatVersion", "0", "can only be raised to 2")]
-    [InlineData("option:FormatVersion", "3", "can only be raised to 2")]
+    [InlineData("option:FormatVersion", "0", "can only be raised to 3")]
+    [InlineData("option:FormatVersion", "4", "can only be raised to 3")]
     [InlineData("option:LogWindow", "0512", "must be a number")]
     [InlineData("option:LogWindow", null, "option:LogWindow is missing")]
     [InlineData("option:LogWidth", "5", "'option:LogWidth' is not a setting")]
@@ -46,9 +46,16 @@ public sealed class ConfigurationRulesTests
     [Fact]
     public void The_format_version_changes_alone_and_a_client_accepts_the_settings_of_a_newer_format()
     {
-        AssertRefused("changes nothing else", Current, Changes(("option:FormatVersion", "2"), ("group", "1")));
+        AssertRefused(
+            "changes nothing else",
+            Current,
+            Changes(("option:FormatVersion", $"{Core.FormatVersions.Newest + 1}"), ("group", "1"))
+        );
 
-        var newer = ConfigurationRules.Check(Current, Changes(("option:FormatVersion", "2")));
+        var newer = ConfigurationRules.Check(
+            Current,
+            Changes(("option:FormatVersion", $"{Core.FormatVersions.Newest + 1}"))
+        );
 
         Assert.Equal("1", newer.Next(Changes(("group", "1"))).Settings["group"]);
     }

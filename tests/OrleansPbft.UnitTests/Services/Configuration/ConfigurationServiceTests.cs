@@ -151,7 +151,11 @@ public sealed class ConfigurationServiceTests
     [Fact]
     public void New_formats_wait_for_every_silo()
     {
-        _test.Answer(_test.Open("a", Changes(("option:FormatVersion", "2"))), approving: "bc", ready: "abc");
+        _test.Answer(
+            _test.Open("a", Changes(("option:FormatVersion", $"{FormatVersions.Newest + 1}"))),
+            approving: "bc",
+            ready: "abc"
+        );
 
         Assert.Equal("1 more ready silo, of d", _test.Needs);
     }
