@@ -222,7 +222,8 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         return Kind switch
         {
             _ when !IsLocal => base.ArgumentsOf(replica),
-            ClusterKind.LocalInMemory => local,
+            ClusterKind.LocalInMemory when _checkout == Checkout.Baseline => local, // the default of rc.4
+            ClusterKind.LocalInMemory => [.. local, "--Pbft:JournalDirectory=:memory:"],
             _ => [.. local, $"--Pbft:JournalDirectory={Folder}/data"],
         };
     }

@@ -49,6 +49,7 @@ void AddReplicas(ISiloBuilder silo) =>
                     Roles = ["minter"],
                 },
             ];
+            options.JournalDirectory = PbftOptions.InMemory; // each run opens a new market
             options.LedgerMiB = 256; // receipts need a ledger
         })
         .AddPbftEndpoints(dashboard);

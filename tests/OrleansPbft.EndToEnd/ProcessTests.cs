@@ -122,7 +122,7 @@ public sealed class ProcessTests(SharedSilos silos)
     public async Task A_port_in_use_is_reported_in_one_line()
     {
         var first = await silos.GetAsync();
-        await using var second = ProgramProcess.Start("Silo", [$"--Urls={first.Address}"]);
+        await using var second = ProgramProcess.Start("Silo", [$"--Urls={first.Address}", SiloProcess.InMemory]);
 
         Assert.Equal(1, await second.ExitAsync());
         var line = Assert.Single(second.Errors.Split('\n', StringSplitOptions.RemoveEmptyEntries));

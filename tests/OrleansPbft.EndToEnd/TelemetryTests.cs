@@ -145,7 +145,7 @@ public sealed class TelemetryTests
         await using var receiver = await OtlpReceiver.StartAsync();
         await using var silo = ProgramProcess.Start(
             "Silo",
-            ["--Urls=http://127.0.0.1:0"],
+            ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory],
             receiver.Environment("grpc")
         );
         using var http = await HttpOfAsync(silo);
@@ -222,7 +222,7 @@ public sealed class TelemetryTests
             ("OTEL_METRIC_EXPORT_INTERVAL", "100"),
             ("Pbft__Telemetry__SampleRatio", "1"),
         ];
-        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0"], environment);
+        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory], environment);
         using var http = await HttpOfAsync(silo);
 
         for (var i = 0; i < 100; i++)
@@ -247,7 +247,7 @@ public sealed class TelemetryTests
     {
         await using var silo = ProgramProcess.Start(
             "Silo",
-            ["--Urls=http://127.0.0.1:0"],
+            ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory],
             ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost"),
             ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json")
         );

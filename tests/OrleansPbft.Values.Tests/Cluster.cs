@@ -55,6 +55,7 @@ internal sealed class Cluster : IAsyncDisposable
             StartHostAsync(route, release, host => host.UseOrleans(silo =>
                 {
                     configure(silo.UseSmallDirectoryCache());
+                    silo.DefaultToMemory();
                     silo.AddIncomingGrainCallFilter(async call =>
                     {
                         using (programs[release].Enter())

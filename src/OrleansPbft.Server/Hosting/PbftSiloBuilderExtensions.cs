@@ -24,8 +24,8 @@ public static class PbftSiloBuilderExtensions
     private const int MaxEnqueuedRequests = 65_536;
 
     /// <summary>
-    /// Runs a local cluster: all replicas in this process, for development and tests. With a
-    /// <see cref="PbftOptions.JournalDirectory"/> it keeps its keys and its state from one start to the next.
+    /// Runs a local cluster: all replicas in this process, for development and tests. It starts only once
+    /// <see cref="PbftOptions.JournalDirectory"/> names a directory for its keys and its state, or memory.
     /// </summary>
     /// <param name="builder">The silo's builder. The silo must be the only silo of its Orleans cluster.</param>
     /// <param name="configure">Sets options, after the configuration section <c>Pbft</c> has been applied.</param>
@@ -40,7 +40,7 @@ public static class PbftSiloBuilderExtensions
     /// <example>
     /// <code>
     /// var builder = Host.CreateApplicationBuilder(args);
-    /// builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftLocalCluster(pbft => pbft.JournalDirectory = "data"));
+    /// builder.UseOrleans(silo => silo.UseSingleSiloClustering().AddPbftLocalCluster(pbft => pbft.JournalDirectory = "pbft-data"));
     /// await builder.Build().RunAsync();
     /// </code>
     /// </example>
@@ -60,6 +60,7 @@ public static class PbftSiloBuilderExtensions
         builder.Services.AddGrainTransport();
         builder.Services.AddSingleton<ILifecycleParticipant<ISiloLifecycle>, SingleSiloCheck>();
         builder.Services.AddReplicas(configure);
+        LocalStorage.RequireChoice(builder.Services.AddOptions<PbftOptions>());
         return builder;
     }
 

@@ -118,7 +118,7 @@ internal static class SiloRunner
               --Pbft:Replicas=7                     n: 4 to {ClusterSize.MaxReplicas}, or 1 for development
               --Pbft:Service=Grains,KeyValueStore   the services to run, with commas
               --Urls=http://127.0.0.1:5081          the address to listen on
-              --Pbft:JournalDirectory=FOLDER        keep the state on disk there (with --config it always is)
+              --Pbft:JournalDirectory=FOLDER        keep the data there instead of in {LocalStorage.DefaultDirectory}; {PbftOptions.InMemory} keeps nothing
               --Pbft:Monitoring:Urls=URL            serve health and Prometheus metrics there, such as {MonitoringServer.ExampleUrl}
               --Pbft:Telemetry:Console=true         print each traced span (in Development)
               --Pbft:Telemetry:SampleRatio=1        trace every request
@@ -178,7 +178,7 @@ internal static class SiloRunner
         {
             silo = folder switch
             {
-                null => silo.UseSingleSiloClustering().AddPbftLocalCluster(),
+                null => silo.UseSingleSiloClustering().AddPbftLocalCluster(LocalStorage.UseDefault),
                 _ when isFederation => silo.UseSingleSiloClustering().AddFederationMember(folder),
                 _ => silo.UseFileClustering(
                         folder.PathOf(settings.Silos.File),

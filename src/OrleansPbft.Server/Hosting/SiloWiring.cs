@@ -157,9 +157,15 @@ internal static class SiloWiring
             // A member always has a journal. Without it, a restarted replica would forget its votes, and could cast
             // conflicting votes.
             .PostConfigure(options =>
-                options.JournalDirectory = folder.PathOf(
-                    options.HasJournals ? options.JournalDirectory : ConfigFolder.Journals
-                )
+            {
+                if (!options.HasChosenStorage)
+                    options.JournalDirectory = ConfigFolder.Journals;
+                if (options.HasJournals)
+                    options.JournalDirectory = folder.PathOf(options.JournalDirectory);
+            })
+            .Validate(
+                static options => options.HasJournals,
+                $"JournalDirectory of a member must be a directory. Only a local cluster can use {PbftOptions.InMemory}."
             )
             .Validate(
                 options => authority.Matches(options.RoleAuthority),

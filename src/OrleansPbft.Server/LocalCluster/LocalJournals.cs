@@ -100,7 +100,7 @@ internal sealed class LocalJournals(
             throw new JournalMismatchException(
                 $"The data in {options.Value.JournalDirectory} was written by other code: {difference}. Nothing was changed, and all data is still there. "
                     + $"This build would lose some of it:{string.Concat(losses.Select(static loss => $"\n  * {loss}"))}\n"
-                    + "Change the code as it says, or start the previous build."
+                    + $"Change the code as it says, or start the previous build. {HowToStartEmpty}"
             );
         }
 
@@ -188,15 +188,26 @@ internal sealed class LocalJournals(
             return;
         throw new JournalLostException(
             $"The journals of {string.Join(", ", lost)} are lost, and the cluster in {options.Value.JournalDirectory} is not new. At most {size.MaxFaulty} of "
-                + $"{size.Replicas} replicas can lose their journals at a time. Put their folders back, or give a new cluster another JournalDirectory."
+                + $"{size.Replicas} replicas can lose their journals at a time. Put their folders back. {HowToStartEmpty}"
         );
     }
 
-    private void Acquire(ClusterId cluster, ReplicaId replica) =>
-        _directories.Add(
-            replica,
-            Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new()))
-        );
+    private string HowToStartEmpty => LocalStorage.HowToStartEmpty(options.Value.JournalDirectory);
+
+    private void Acquire(ClusterId cluster, ReplicaId replica)
+    {
+        try
+        {
+            _directories.Add(
+                replica,
+                Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new()))
+            );
+        }
+        catch (JournalMismatchException other)
+        {
+            throw new JournalMismatchException($"{other.Message} {HowToStartEmpty}");
+        }
+    }
 
     private RecoveredJournal Open(ReplicaId replica)
     {

@@ -81,8 +81,8 @@ internal static class LocalKeys
         if (found != replicas)
         {
             throw new JournalMismatchException(
-                $"{folder} has the keys of {found} replicas, but Replicas is {replicas}. The size of a cluster cannot change. Set Replicas back, or give a new cluster "
-                    + "another JournalDirectory."
+                $"{folder} has the keys of {found} replicas, but Replicas is {replicas}. The size of a cluster cannot change. Set Replicas back. "
+                    + LocalStorage.HowToStartEmpty(journalDirectory)
             );
         }
 
@@ -102,7 +102,7 @@ internal static class LocalKeys
             return;
         throw new JournalMismatchException(
             $"The cluster in {Path.GetDirectoryName(folder)} was founded with RoleAuthority '{original}', but Pbft:RoleAuthority is now '{roleAuthority}'. "
-                + "It cannot change. Set it back, or give a new cluster another JournalDirectory. Nothing was changed."
+                + $"It cannot change, so set it back. Nothing was changed. {LocalStorage.HowToStartEmpty(Path.GetDirectoryName(folder)!)}"
         );
     }
 

@@ -124,10 +124,17 @@ public sealed class PbftOptions
     /// restart without losing data. The directory is created if it does not exist.
     /// </summary>
     /// <value>
-    /// For a local cluster: relative to the working directory. Empty by default, and then each start makes a new
-    /// cluster. For a member: relative to its folder, and <c>journal</c> by default.
+    /// For a local cluster: a path relative to the working directory, or <see cref="InMemory"/>. <see cref="PbftHost"/>
+    /// uses <c>pbft-data</c> by default, and any other host must choose. For a member: relative to its folder, and
+    /// <c>journal</c> by default.
     /// </value>
     public string JournalDirectory { get; set; } = "";
+
+    /// <summary>
+    /// The <see cref="JournalDirectory"/> of a local cluster that stores nothing, for tests and demonstrations. Each
+    /// start makes a new, empty cluster.
+    /// </summary>
+    public const string InMemory = ":memory:";
 
     /// <summary>
     /// The stored data that a new build of a local cluster may remove, such as retired fields. A build that removes
@@ -158,7 +165,9 @@ public sealed class PbftOptions
     /// <summary>The problems that were found while the configuration was read.</summary>
     internal List<string> ConfigurationProblems { get; } = [];
 
-    internal bool HasJournals => !string.IsNullOrWhiteSpace(JournalDirectory);
+    internal bool HasChosenStorage => !string.IsNullOrWhiteSpace(JournalDirectory);
+
+    internal bool HasJournals => HasChosenStorage && !JournalDirectory.Equals(InMemory, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Makes the exception with which a silo refuses its configuration.</summary>
     internal static OptionsValidationException Invalid(IEnumerable<string> problems) =>

@@ -15,6 +15,8 @@ internal sealed class SiloProcess : IAsyncDisposable
     /// <summary>Keeps a working primary in place, however long a test takes. A later setting replaces it.</summary>
     public const string NoRotation = "--Pbft:PrimaryTerm=01:00:00";
 
+    public const string InMemory = "--Pbft:JournalDirectory=:memory:";
+
     /// <summary>Settings that keep the view and let calls wait, however slow the machine is.</summary>
     public static readonly string[] Patient =
     [
@@ -54,7 +56,7 @@ internal sealed class SiloProcess : IAsyncDisposable
     {
         var process = ProgramProcess.Start(
             program,
-            ["--Urls=http://127.0.0.1:0", NoRotation, .. settings],
+            ["--Urls=http://127.0.0.1:0", NoRotation, InMemory, .. settings],
             environment
         );
         await process.LineAsync("Serving.");

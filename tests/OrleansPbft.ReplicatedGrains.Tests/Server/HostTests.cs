@@ -210,7 +210,7 @@ public sealed class HostTests
     internal static InProcessTestClusterBuilder Builder(short silos) =>
         new InProcessTestClusterBuilder(silos)
             .ConfigureHost(static host => host.Services.AddPbftSerializer())
-            .ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
+            .ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache().DefaultToMemory());
 
     internal static Task EventuallyAsync(Func<Task<bool>> condition)
     {

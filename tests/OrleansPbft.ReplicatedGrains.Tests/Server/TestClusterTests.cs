@@ -113,7 +113,7 @@ public sealed class TestClusterTests
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(
-                siloBuilder.AddPbftLocalCluster(static options =>
+                siloBuilder.DefaultToMemory().AddPbftLocalCluster(static options =>
                     options.RoleAuthority = $"{Authority.PublicKey.ClientId}"
                 ),
                 typeof(UnenforceableRuleTests.Till)

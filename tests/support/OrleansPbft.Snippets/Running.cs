@@ -10,7 +10,9 @@ public static class Examples
     public static void AddLocalCluster(IHostApplicationBuilder builder)
     {
         builder.UseOrleans(silo =>
-            silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:5080")
+            silo.UseSingleSiloClustering()
+                .AddPbftLocalCluster(pbft => pbft.JournalDirectory = "pbft-data") // or PbftOptions.InMemory
+                .AddPbftEndpoints("http://127.0.0.1:5080")
         );
     }
 

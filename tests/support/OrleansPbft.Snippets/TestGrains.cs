@@ -71,5 +71,9 @@ sealed class Replicas : ISiloConfigurator, IClientBuilderConfigurator
     public void Configure(IConfiguration configuration, IClientBuilder client) => client.Services.AddPbftSerializer();
 
     public void Configure(ISiloBuilder silo) =>
-        silo.AddPbftLocalCluster(options => options.RoleAuthorities = [new() { Keys = [Authority.ClientId] }]);
+        silo.AddPbftLocalCluster(options =>
+        {
+            options.JournalDirectory = PbftOptions.InMemory;
+            options.RoleAuthorities = [new() { Keys = [Authority.ClientId] }];
+        });
 }

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -13,7 +15,7 @@ internal static class TestHost
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
         new DirectoryStoppingHost(
             Host.CreateEmptyApplicationBuilder(new() { Args = settings })
-                .UseOrleans(silo => configure(silo.UseSmallDirectoryCache()))
+                .UseOrleans(silo => configure(silo.UseSmallDirectoryCache().DefaultToMemory()))
                 .Build()
         );
 
@@ -39,6 +41,16 @@ internal static class TestHost
     /// </summary>
     public static ISiloBuilder UseSmallDirectoryCache(this ISiloBuilder silo) =>
         silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 10_000);
+
+    /// <summary>Chooses memory for a local cluster, unless the test or a member's folder has named a directory.</summary>
+    public static ISiloBuilder DefaultToMemory(this ISiloBuilder silo)
+    {
+        ((IConfigurationBuilder)silo.Configuration).Sources.Insert(
+            0,
+            new MemoryConfigurationSource { InitialData = [new("Pbft:JournalDirectory", ":memory:")] }
+        );
+        return silo;
+    }
 
     public static async Task StopAndDisposeAsync(this IHost host)
     {

@@ -43,7 +43,7 @@ function showState(replicas) {
 function showJournals(journals) {
   const items = journals?.items ?? [];
   show(byId('journal-table'), items.length > 0);
-  setText(byId('journal-note'), items.length > 0 ? '' : 'No journal is kept (Pbft:JournalDirectory is not set). The state of the replicas is lost when the process ends.');
+  setText(byId('journal-note'), items.length > 0 ? '' : 'No journal is kept (Pbft:JournalDirectory is :memory:). The state of the replicas is lost when the process ends.');
   replace(byId('journal-rows'), ...items.map((journal) => row(
     journal.replica, bytes(journal.bytes), count(journal.segments), count(journal.flushes), duration(journal.flushP50Us), duration(journal.flushP99Us))));
 }

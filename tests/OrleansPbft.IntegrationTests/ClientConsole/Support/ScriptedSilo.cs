@@ -46,7 +46,7 @@ public class ScriptedSilo : IAsyncLifetime
         builder.WebHost.UseUrls(Address);
         builder.UseOrleans(silo =>
         {
-            silo.UseSingleSiloClustering().UseSmallDirectoryCache();
+            silo.UseSingleSiloClustering().UseSmallDirectoryCache().DefaultToMemory();
             silo.AddPbftLocalCluster(options =>
             {
                 options.FaultInjection.Enabled = true;

@@ -82,6 +82,7 @@ public sealed class HealthTests
             [
                 "--Pbft:Replicas=1",
                 "--Pbft:Service=Fragile",
+                "--Pbft:JournalDirectory=:memory:",
                 "--Urls=http://127.0.0.1:0",
                 "--Logging:LogLevel:Default=None",
             ],

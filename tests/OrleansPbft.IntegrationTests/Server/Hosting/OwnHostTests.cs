@@ -315,7 +315,11 @@ public sealed class OwnHostTests : IAsyncDisposable
             new MemoryConfigurationSource { InitialData = [new("Urls", "http://127.0.0.1:0")] }
         );
         builder.Logging.ClearProviders();
-        builder.UseOrleans(silo => configure(silo.UseSmallDirectoryCache()));
+        builder.UseOrleans(silo =>
+        {
+            configure(silo.UseSmallDirectoryCache());
+            silo.DefaultToMemory();
+        });
         var app = builder.Build();
         _apps.Add(app);
         app.MapPost("/echo", static (Entry entry) => entry);

@@ -1,0 +1,84 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Options;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.Server.Tests;
+
+/// <summary>Only somebody who has chosen memory loses data in a restart. eng/try-readme restarts the stock silo.</summary>
+public sealed class LocalStorageTests : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("orleanspbft-storage-");
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Theory]
+    [InlineData]
+    [InlineData("--Pbft:JournalDirectory=")]
+    [InlineData("--Pbft:JournalDirectory= ")]
+    public async Task An_own_host_does_not_start_until_it_has_chosen(params string[] settings)
+    {
+        var builder = Host.CreateEmptyApplicationBuilder(new() { Args = settings });
+        builder.UseOrleans(static silo => silo.UseSingleSiloClustering().UseSmallDirectoryCache().AddPbftLocalCluster());
+        using var host = builder.Build();
+
+        var refusal = await Assert.ThrowsAsync<OptionsValidationException>(() =>
+            host.StartAsync(TestContext.Current.CancellationToken)
+        );
+
+        Assert.Contains("pbft.JournalDirectory = ", Assert.Single(refusal.Failures), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("", "pbft-data", true)]
+    [InlineData(" ", "pbft-data", true)]
+    [InlineData("elsewhere", "elsewhere", true)]
+    [InlineData(":memory:", ":memory:", false)]
+    [InlineData(":Memory:", ":Memory:", false)]
+    public void The_standard_host_keeps_journals_unless_memory_is_chosen(string setting, string directory, bool isKept)
+    {
+        var options = new PbftOptions { JournalDirectory = setting };
+
+        LocalStorage.UseDefault(options);
+
+        Assert.Equal((directory, isKept), (options.JournalDirectory, options.HasJournals));
+    }
+
+    [Fact]
+    public void A_member_cannot_choose_memory()
+    {
+        using var members = new MemberFolders(LinkedCluster.FreeAddresses(4));
+        using var host = TestHost.BuildSilo(silo =>
+            silo.UseSingleSiloClustering()
+                .AddPbftFederationMember(members[0], static pbft => pbft.JournalDirectory = PbftOptions.InMemory)
+        );
+
+        var refusal = Assert.Throws<OptionsValidationException>(() =>
+            host.Services.GetRequiredService<IOptions<PbftOptions>>().Value
+        );
+
+        Assert.Contains("of a member must be a directory", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(7, "")]
+    [InlineData(4, "f000000000000000000000000000000b")]
+    public void Data_that_does_not_fit_tells_how_to_start_empty(int replicas, string authority)
+    {
+        LocalKeys.CreateCluster(new() { JournalDirectory = _directory.FullName });
+
+        var refusal = Assert.ThrowsAny<JournalException>(() =>
+            LocalKeys.CreateCluster(
+                new()
+                {
+                    JournalDirectory = _directory.FullName,
+                    Replicas = replicas,
+                    RoleAuthority = authority,
+                }
+            )
+        );
+
+        Assert.Contains($"To start empty, move {_directory.FullName} away", refusal.Message, StringComparison.Ordinal);
+    }
+}
