@@ -64,8 +64,8 @@ internal static class AssemblyWeaver
         var sources = new SourceMap(module, options.Sources);
         var check = new GrainCheck(module, grains, types, runtime, sources);
         var found = check.Run().ToList();
-        if (declaresGrains && !options.NoWarn.Contains(Rules.GrainClass))
-            found.AddRange(ClassCheck.Run(options.Assembly, references, sources));
+        if (declaresGrains)
+            found.AddRange(ClassCheck.Run(references, sources, options));
         var diagnostics = found
             .Where(diagnostic => !options.NoWarn.Contains(diagnostic.Rule))
             .Select(diagnostic =>

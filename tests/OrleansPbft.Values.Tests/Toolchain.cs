@@ -39,6 +39,7 @@ internal static class Toolchain
             $"assembly={output}",
             "strict=true",
             $"nowarn={(isForSilo ? "" : "PBFT013")}",
+            "nowarn=PBFT018",
         ];
         await File.WriteAllLinesAsync($"{stem}.weaver", weaving);
         await RunAsync("Weaver", $"{stem}.weaver");

@@ -7,6 +7,7 @@ namespace OrleansPbft.ReplicatedGrains;
 internal sealed class AccessRule
 {
     private readonly GrainsOnlyAttribute[] _grains;
+    private readonly bool _isMarkedOpen;
 
     // One element for each [Authorize], all of which a client must satisfy. The client needs any one of the element's
     // roles. If the element lists no roles, any client to which the cluster has assigned a name passes.
@@ -24,6 +25,7 @@ internal sealed class AccessRule
         var isOpen = methods.Any(static method => method.IsDefined(typeof(AllowAnonymousAttribute)));
         IsAllowedWhenFull = methods.Any(static method => method.IsDefined(typeof(AllowWhenFullAttribute)));
         MemberInfo[] types = [grain, .. contracts];
+        _isMarkedOpen = isOpen || grain.IsDefined(typeof(AllowAnonymousAttribute));
         var joins = declared.Any(static method =>
             method.GetCustomAttribute<TransactionAttribute>()?.Requirement == TransactionOption.Join
         );
@@ -47,6 +49,9 @@ internal sealed class AccessRule
 
     /// <summary>True if the method has an <see cref="AllowWhenFullAttribute"/>.</summary>
     public bool IsAllowedWhenFull { get; }
+
+    /// <summary>True if every client may call the method only because no attribute says who may.</summary>
+    public bool IsMissing => _grains is [] && _roles is [] && !_isMarkedOpen;
 
     /// <summary>Finds the access rules of a class that the replicas would not enforce as they are written.</summary>
     public static IEnumerable<string> FindProblems(Type grain)

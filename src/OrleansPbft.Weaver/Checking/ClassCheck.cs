@@ -10,33 +10,41 @@ namespace OrleansPbft.Weaver;
 /// </summary>
 internal static class ClassCheck
 {
-    public static IReadOnlyList<BuildDiagnostic> Run(string path, References references, SourceMap sources)
+    /// <summary>The classes of the runtime library that check an assembly. A silo does not run the second.</summary>
+    private static readonly (string Rule, string Class)[] Checks =
+    [
+        (Rules.GrainClass, "GrainClassCheck"),
+        (Rules.ForgottenRule, "ForgottenRules"),
+    ];
+
+    public static IReadOnlyList<BuildDiagnostic> Run(References references, SourceMap sources, WeaverOptions options)
     {
+        var checks = Array.FindAll(Checks, check => !options.NoWarn.Contains(check.Rule));
+        if (checks is [])
+            return [];
         var context = new ProjectContext(references);
         try
         {
-            var findProblems = context
-                .LoadFromAssemblyName(new(RuntimeLibrary.Name))
-                .GetType($"{RuntimeLibrary.Name}.GrainClassCheck", throwOnError: true)!
-                .GetMethod("FindProblems")!
-                .CreateDelegate<Func<Assembly, IReadOnlyList<(Type Type, string Problem)>>>();
-            using var stream = new MemoryStream(File.ReadAllBytes(path)); // loading by path would lock the file
+            var runtime = context.LoadFromAssemblyName(new(RuntimeLibrary.Name));
+            using var stream = new MemoryStream(File.ReadAllBytes(options.Assembly)); // loading by path would lock the file
+            var assembly = context.LoadFromStream(stream);
             return
             [
-                .. findProblems(context.LoadFromStream(stream))
-                    .Select(found => new BuildDiagnostic(
-                        sources.Find(found.Type) ?? sources.Assembly,
-                        Rules.GrainClass,
-                        found.Problem
-                    )),
+                .. from check in checks
+                let findProblems = runtime
+                    .GetType($"{RuntimeLibrary.Name}.{check.Class}", throwOnError: true)!
+                    .GetMethod("FindProblems")!
+                    .CreateDelegate<Func<Assembly, IReadOnlyList<(Type Type, string Problem)>>>()
+                from found in findProblems(assembly)
+                select new BuildDiagnostic(sources.Find(found.Type) ?? sources.Assembly, check.Rule, found.Problem),
             ];
         }
         catch (Exception problem)
             when (problem is IOException or BadImageFormatException or TypeLoadException or ReflectionTypeLoadException)
         {
             var message =
-                $"The build could not load the grain classes to check them. Add {Rules.GrainClass} to NoWarn to leave that to the silo. {problem.Message}";
-            return [new(sources.Assembly, Rules.GrainClass, message)];
+                $"The build could not load the grain classes to check them. With {Rules.GrainClass} and {Rules.ForgottenRule} in NoWarn, the silo checks the classes, and nothing checks for methods without a rule. {problem.Message}";
+            return [new(sources.Assembly, checks[0].Rule, message)];
         }
         finally
         {

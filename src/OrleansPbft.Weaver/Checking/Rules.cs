@@ -19,6 +19,7 @@ internal static class Rules
     public const string LostValue = "PBFT015";
     public const string HashOrder = "PBFT016";
     public const string Backtracking = "PBFT017";
+    public const string ForgottenRule = "PBFT018";
 
     private const string Trust = "If it is equal at every replica and ends soon, mark the calling method [Trusted].";
 

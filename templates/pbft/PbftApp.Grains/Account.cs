@@ -12,6 +12,7 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     Task<long> Deposit(long cents);
 
     /// <summary>Pays to another account. Either both change or none. Only the owner can.</summary>
+    [Authorize]
     Task Transfer(IAccount to, long cents);
 
     /// <summary>Erases the history, to free space. This also works when the state has reached its quota.</summary>
@@ -23,7 +24,7 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     Task Receive(long cents);
 
     /// <summary>Returns the balance to the owner. To read needs no order.</summary>
-    [ReadOnly]
+    [Authorize, ReadOnly]
     Task<long> Balance();
 }
 

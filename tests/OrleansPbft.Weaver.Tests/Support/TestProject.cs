@@ -31,7 +31,7 @@ internal sealed partial class TestProject : IDisposable
     public static IEnumerable<string> References => Metadata.Keys;
 
     /// <summary>The errors to turn off. Most grains in these tests are too small to be valid classes.</summary>
-    public string[] NoWarn { get; init; } = [Rules.GrainClass];
+    public string[] NoWarn { get; init; } = [Rules.GrainClass, Rules.ForgottenRule];
 
     /// <summary>Release gives other code than Debug, above all for variables and async methods.</summary>
     public OptimizationLevel Optimization { get; set; }
