@@ -33,9 +33,9 @@ internal static class CallCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var isNewKey = context.Options.TargetOf(parse) is { Folder: null, KeyPath: null };
-            if (parse.Has(id) && isNewKey && context.Options.OfPrompt is null)
+            if (parse.Has(id) && isNewKey)
                 throw new UsageException(
-                    "An id belongs to a key, and without --key or --config each start of the console has a new one. Use one of them, or the prompt."
+                    "An id belongs to a key, and without --key or --config each start of the console has a new one. Start it with one of them."
                 );
             // A failure to connect says as little about earlier attempts with the id as a failure of the call.
             return await CallRetry.RunAsync(

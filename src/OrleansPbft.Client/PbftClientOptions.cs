@@ -34,7 +34,8 @@ public sealed record PbftClientOptions
     /// </summary>
     /// <value>
     /// Null by default. Without this and <see cref="Key"/>, the client uses the key in the <see cref="Folder"/>.
-    /// Without a folder, <see cref="PbftClient.ConnectAsync"/> generates a key, and <c>AddPbftClient</c> fails.
+    /// Without a folder, <see cref="PbftClient.ConnectAsync"/> generates a key and refuses call ids, and
+    /// <c>AddPbftClient</c> fails.
     /// </value>
     public string? KeyFile { get; set; }
 

@@ -66,6 +66,8 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
                 "Say where the cluster is: set PbftClientOptions.Endpoints or Folder, or call UseOrleans.",
                 nameof(options)
             );
+        if (options is { Key: null, KeyFile: null, Folder: null })
+            options = options with { CallIds = InventedKeyGuard.Instance };
         var target = new ClusterTarget(options with { Transport = options.Transport with { } }) { Host = host };
         if (target.Folder is not null && !File.Exists(target.ClusterPath))
             throw new ArgumentException(DescribeMissing(target.ClusterPath), nameof(options));

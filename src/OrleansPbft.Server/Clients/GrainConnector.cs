@@ -32,7 +32,8 @@ internal sealed class GrainConnector(
             application is not null && ReferenceEquals(key, application.Client.Key)
                 ? application.Client.Options
                 : new PbftClientOptions { RequestTimeout = options.Value.ClientTimeout };
-        return new(new(follower, signer, settings with { IsInClientGrain = true, CallIds = callIds }, time), Release);
+        var guard = key is null ? InventedKeyGuard.Instance : callIds;
+        return new(new(follower, signer, settings with { IsInClientGrain = true, CallIds = guard }, time), Release);
 
         void Release()
         {

@@ -35,6 +35,7 @@ internal static class SiloBuild
                     <ImplicitUsings>enable</ImplicitUsings>
                     <Nullable>enable</Nullable>
                     <NuGetAudit>false</NuGetAudit>
+                    <NoWarn>PBFT018</NoWarn>
                     <Version>{version}</Version>
                   </PropertyGroup>
                   <ItemGroup>
