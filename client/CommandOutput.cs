@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
@@ -68,7 +69,7 @@ internal sealed record CommandOutput
     public static CommandOutput Error(int exitCode, string code, string message, params object[] json)
     {
         var error = ConsoleJson.Merge([new { code, message }, .. json]);
-        return new(exitCode, TerminalWriter.EscapeLine(message), [new { error }]) { IsError = true };
+        return new(exitCode, TerminalText.EscapeLine(message), [new { error }]) { IsError = true };
     }
 
     /// <summary>Makes an error of several lines, each of which is escaped.</summary>
@@ -79,7 +80,7 @@ internal sealed record CommandOutput
         };
 
     /// <summary>Returns a copy with one more line of text. The JSON does not change.</summary>
-    public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalWriter.EscapeLine(line)}" };
+    public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalText.EscapeLine(line)}" };
 
     /// <summary>Returns a copy with one more member in the JSON answer or error. The text does not change.</summary>
     public CommandOutput WithMember(string name, object value) =>
@@ -127,8 +128,7 @@ internal sealed record CommandOutput
         }
     }
 
-    private static string TextOf(IEnumerable<string> lines) =>
-        string.Join('\n', lines.Select(TerminalWriter.EscapeLine));
+    private static string TextOf(IEnumerable<string> lines) => string.Join('\n', lines.Select(TerminalText.EscapeLine));
 
     /// <summary>
     /// Shows bytes on a terminal, where they must be escaped like any text. If that changes them, a notice says how to
@@ -136,7 +136,7 @@ internal sealed record CommandOutput
     /// </summary>
     private static void Show(ConsoleIo io, ReadOnlySpan<byte> bytes)
     {
-        var text = TerminalWriter.Escape(Encoding.UTF8.GetString(bytes));
+        var text = TerminalText.Escape(Encoding.UTF8.GetString(bytes));
         io.Output.Write(text);
         if (bytes.SequenceEqual(Encoding.UTF8.GetBytes(text)))
             return;

@@ -1,4 +1,5 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Prompt;
 
 namespace OrleansPbft.ClientConsole;
@@ -110,7 +111,7 @@ internal sealed record ConsoleIo
     {
         if (ReportsToTerminal)
         {
-            var text = TerminalWriter.EscapeLine(line);
+            var text = TerminalText.EscapeLine(line);
             // Truncate the line, because a line that wraps could not be overwritten.
             Errors.Unescaped.Write($"\r{text[..Math.Min(text.Length, Width() - 1)]}\e[K");
             return;

@@ -1,5 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using Spectre.Console;
 using Spectre.Console.Rendering;
 
@@ -45,7 +46,7 @@ internal static class Screen
     /// </summary>
     public static Text Cell(object value, Color? colour = null) =>
         new(
-            TerminalWriter.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!),
+            TerminalText.EscapeLine(Convert.ToString(value, CultureInfo.InvariantCulture)!),
             colour is { } foreground ? new Style(foreground) : Style.Plain
         );
 
@@ -122,6 +123,6 @@ internal static class Screen
         public IEnumerable<Segment> Render(RenderOptions options, int maxWidth) =>
             drawn
                 .Render(options, maxWidth)
-                .Select(static part => part.IsControlCode ? part : new(TerminalWriter.Escape(part.Text), part.Style));
+                .Select(static part => part.IsControlCode ? part : new(TerminalText.Escape(part.Text), part.Style));
     }
 }

@@ -22,12 +22,9 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
     /// <summary>True if there is a member's folder.</summary>
     public bool HasKeys => FoldersWith(ConfigFolder.Member).Any();
 
-    /// <summary>Quotes a path for a command line, if the path contains spaces.</summary>
-    public static string Quote(string path) => path.Contains(' ', StringComparison.Ordinal) ? $"\"{path}\"" : path;
-
     /// <summary>Formats the command line that runs a 'cluster' subcommand on this folder, to show as advice.</summary>
     public string CommandTo(string command) =>
-        $"{LaunchCommands.Console} cluster {command}{(directory.ToString() == DefaultName ? "" : $" {Quote(directory.ToString())}")}";
+        $"{LaunchCommands.Console} cluster {command}{(directory.ToString() == DefaultName ? "" : $" {ShellWord.OfPath(directory.ToString())}")}";
 
     /// <summary>Keeps a second console from starting the same silos.</summary>
     /// <exception cref="IOException">Another console is starting them.</exception>

@@ -161,7 +161,7 @@ internal static class ClusterCommand
             return [$"The cluster needs {quorum} running members. To start all: {cluster.CommandTo("start")}"];
         var target = launch.IsOrleansCluster
             ? $"--endpoint {running[0].Endpoint}"
-            : $"--config {ClusterFolder.Quote(Path.Join(cluster.Root.ToString(), cluster.FindClient()))}";
+            : $"--config {ShellWord.OfPath(Path.Join(cluster.Root.ToString(), cluster.FindClient()))}";
         var services = configuration.Service.Split(',');
         var example =
             services.Contains(nameof(KeyValueStore)) ? "put greeting hello"

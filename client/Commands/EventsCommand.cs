@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -40,7 +41,7 @@ internal static class EventsCommand
 
     /// <summary>Formats one event, escaped so that untrusted text cannot add lines.</summary>
     internal static string LineOf(EventDocument what) =>
-        TerminalWriter.EscapeLine($"{what.At:HH:mm:ss.fff}  {what.Severity, -7}  {what.Text}");
+        TerminalText.EscapeLine($"{what.At:HH:mm:ss.fff}  {what.Severity, -7}  {what.Text}");
 
     /// <summary>Prints events until the user cancels. Reconnects if the silo stops answering.</summary>
     private static async Task<CommandOutput> FollowAsync(
@@ -70,7 +71,7 @@ internal static class EventsCommand
             catch (PbftConnectionException lost)
             {
                 await io.Errors.WriteLineAsync(
-                    TerminalWriter.EscapeLine($"{lost.Message} Waiting for it."),
+                    TerminalText.EscapeLine($"{lost.Message} Waiting for it."),
                     CancellationToken.None
                 );
             }

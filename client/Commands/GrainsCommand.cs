@@ -29,7 +29,7 @@ internal static class GrainsCommand
     public static CommandOutput ShowKeys(IReadOnlyList<string> keys, string? next, object page, params string[] notes)
     {
         string[] end =
-            next is not null ? [$"  There are more: --after {next}"]
+            next is not null ? [$"  There are more: {ShellWord.OfCursor(next)}"]
             : keys.Count == 0 ? ["There are none."]
             : [];
         return CommandOutput.Done(
@@ -100,7 +100,7 @@ internal static class GrainsCommand
             return CommandOutput.Done(
                 page.Next is null
                     ? lines.DefaultIfEmpty("There are none.")
-                    : lines.Append($"  There are more: --after {page.Next}"),
+                    : lines.Append($"  There are more: {ShellWord.OfCursor(page.Next)}"),
                 JsonSerializer.SerializeToElement(page, GrainClient.Json)
             );
         });
@@ -149,7 +149,7 @@ internal static class GrainsCommand
     }
 
     private static string LineOf(GrainEventDocument published) =>
-        TerminalWriter.EscapeLine(
+        TerminalText.EscapeLine(
             $"{published.Position}  {published.Time:HH:mm:ss}  {published.Key}  {published.Name} {JsonSerializer.Serialize(published.Data, ConsoleJson.OneLine)}"
         );
 

@@ -38,7 +38,7 @@ internal static class MigrationCommand
             .. status.Failures.Select(Describe),
         ];
         if (status.Next is not null)
-            lines.Add($"  There are more: --after {status.Next}");
+            lines.Add($"  There are more: {ShellWord.OfCursor(status.Next)}");
         if (status.Failed > 0)
             lines.Add("The replicas try failed grains again, at least once an hour. See 'pbft docs migrations'.");
         return CommandOutput.Done(lines, status);

@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json.Serialization;
 using System.Text.Unicode;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -123,7 +124,7 @@ internal static class StoreCommands
                 .Items.Select(static item => $"{item.Key} = {Show(item.Value.Span)}  (version {item.Version})")
                 .DefaultIfEmpty("There are no such entries.");
             if (range.Next is not null)
-                lines = lines.Append($"  more: --after '{range.Next}'");
+                lines = lines.Append($"  more: {ShellWord.OfCursor(range.Next)}");
             var items = range.Items.Select(static item => Entry.Of(item.Key, item.Value, item.Version));
             return Read(lines, new { items, range.Next }, answer);
         });

@@ -1,5 +1,6 @@
 using System.Text.Json.Serialization;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Demos;
 
@@ -80,9 +81,7 @@ internal sealed class Narrator(ConsoleIo io, bool isJson, bool pauses)
         if (isJson)
             return;
         foreach (var line in lines)
-            await io.Output.WriteLineAsync(
-                Screen.Wrap((indent + TerminalWriter.EscapeLine(line)).TrimEnd(), io.Columns)
-            );
+            await io.Output.WriteLineAsync(Screen.Wrap((indent + TerminalText.EscapeLine(line)).TrimEnd(), io.Columns));
         await io.Output.FlushAsync();
     }
 

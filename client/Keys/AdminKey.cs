@@ -1,4 +1,5 @@
 using System.Security.Cryptography;
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
@@ -145,6 +146,6 @@ internal sealed record AdminKeyAccess(
     {
         Context.OnAnsweredAsync().GetAwaiter().GetResult();
         foreach (var line in lines)
-            Context.Io.Errors.WriteLine(Admin.TerminalWriter.EscapeLine(line));
+            Context.Io.Errors.WriteLine(Admin.TerminalText.EscapeLine(line));
     }
 }

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
@@ -31,7 +32,7 @@ internal static class ComputedDigest
         var path = Path.Combine(folder, ConfigFolder.ComputedDigest);
         if (!File.Exists(path))
             throw new InvalidDataException(
-                $"This cluster begins with data that you have not computed. Run the same 'cluster import' or 'cluster recover' yourself, with --member {Path.Combine(folder, ConfigFolder.Member)} for your organisation."
+                $"This cluster begins with data that you have not computed. Run the same 'cluster import' or 'cluster recover' yourself, with --member {ShellWord.OfPath(Path.Combine(folder, ConfigFolder.Member))} for your organisation."
             );
         if (File.ReadAllText(path).Trim() != offered.Founding.Digest.ToHex())
             throw new InvalidDataException(

@@ -51,9 +51,9 @@ internal static class FederationGenerator
                     "",
                     $"{root}/{ConfigFolder.Cluster} is public. Each member has a folder of its name there, and {root}/{client} is a first client.",
                     "This machine has seen all private keys, so this is for trials. In production each organisation makes its own keys: see 'pbft docs deployment make-the-keys'.",
-                    $"Each silo starts with: {LaunchCommands.Silo} -- --config {root}/{members[0].File.Name}",
-                    $"To start all on this machine: {LaunchCommands.Console} cluster start {root}",
-                    $"A client connects with: {LaunchCommands.Console} --config {root}/{client} status",
+                    $"Each silo starts with: {LaunchCommands.Silo} -- --config {ShellWord.OfPath($"{root}/{members[0].File.Name}")}",
+                    $"To start all on this machine: {LaunchCommands.Console} cluster start {ShellWord.OfPath($"{root}")}",
+                    $"A client connects with: {LaunchCommands.Console} --config {ShellWord.OfPath($"{root}/{client}")} status",
                 ],
                 KeyDescription.JsonOf(file),
                 new { folder = root.FullName, client }

@@ -1,4 +1,5 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Prompt;
 
@@ -75,8 +76,8 @@ internal sealed class TerminalLineReader(
     {
         // Escaped text can be longer than the typed text. A long line scrolls sideways, so that it always takes one
         // row.
-        prompt = TerminalWriter.EscapeLine(prompt);
-        var (shown, at) = (TerminalWriter.EscapeLine(text), TerminalWriter.EscapeLine(text[..cursor]).Length);
+        prompt = TerminalText.EscapeLine(prompt);
+        var (shown, at) = (TerminalText.EscapeLine(text), TerminalText.EscapeLine(text[..cursor]).Length);
         var width = Math.Max(10, Console.WindowWidth - prompt.Length - 1);
         var start = Math.Max(0, at - width);
         output.Unescaped.Write(
@@ -87,7 +88,7 @@ internal sealed class TerminalLineReader(
     /// <summary>Shows completions in columns below the line. The caller then shows the line again.</summary>
     private void ShowCandidates(IReadOnlyList<string> candidates)
     {
-        var shown = candidates.Take(MaxCandidates).Select(TerminalWriter.EscapeLine).ToArray();
+        var shown = candidates.Take(MaxCandidates).Select(TerminalText.EscapeLine).ToArray();
         var width = shown.Max(static word => word.Length) + 2;
         var inRow = Math.Max(1, (Console.WindowWidth - 1) / width);
         output.WriteLine();

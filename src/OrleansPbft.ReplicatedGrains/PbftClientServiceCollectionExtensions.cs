@@ -57,6 +57,7 @@ public static class PbftClientServiceCollectionExtensions
         if (configure is not null)
             services.Configure(configure);
         OrleansClientSockets.AddTo(services);
+        EscapingLogger.AddTo(services);
         services.TryAddSingleton<SkippedMembers>();
         services.AddOptions().AddSingleton(LoadTarget).AddSingleton(Connect).AddHostedService<ConnectOnStart>();
         services.AddSingleton(static provider => CreateClient(provider, isInClientGrain: false));

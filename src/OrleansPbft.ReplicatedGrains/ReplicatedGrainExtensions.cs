@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Orleans.Streams;
+using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -53,7 +54,7 @@ public static class ReplicatedGrainExtensions
     public static IGrainFactory GetGrainFactory(this IPbftClient client, ILogger? log = null)
     {
         ArgumentNullException.ThrowIfNull(client);
-        return new ClientGrainFactory(client) { Log = log };
+        return new ClientGrainFactory(client) { Log = log is null ? null : new EscapingLogger(log) };
     }
 
     /// <summary>Gets the streams of replicated grains, to subscribe to them (see <c>pbft docs streams</c>).</summary>

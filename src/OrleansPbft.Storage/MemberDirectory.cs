@@ -162,7 +162,7 @@ internal sealed class MemberDirectory : IDisposable
             return;
         throw new JournalMismatchException(
             $"{storage.Name} has a voting key that has not voted here, probably from an earlier attempt. Nothing was changed. "
-                + $"If 'pbft members' lists the key that 'pbft keys show {System.IO.Path.Combine(storage.Name, ConfigFolder.VotingKey)}' shows, and no copy of it has ever run, start the silo with this directory. "
+                + $"If 'pbft members' lists the key that 'pbft keys show' shows for {System.IO.Path.Combine(storage.Name, ConfigFolder.VotingKey)}, and no copy of it has ever run, start the silo with this directory. "
                 + "Otherwise stop its silo, rename the directory, and keep it until the replica works again. Then run this again."
         );
     }

@@ -222,7 +222,11 @@ public sealed class TelemetryTests
             ("OTEL_METRIC_EXPORT_INTERVAL", "100"),
             ("Pbft__Telemetry__SampleRatio", "1"),
         ];
-        await using var silo = ProgramProcess.Start("Silo", ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory], environment);
+        await using var silo = ProgramProcess.Start(
+            "Silo",
+            ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory],
+            environment
+        );
         using var http = await HttpOfAsync(silo);
 
         for (var i = 0; i < 100; i++)

@@ -18,7 +18,10 @@ public sealed class DifferentialTests : IDisposable
         "Everyday"
     );
 
-    private readonly TestProject _project = new() { NoWarn = [Rules.GrainClass, Rules.ForgottenRule, Rules.Backtracking] };
+    private readonly TestProject _project = new()
+    {
+        NoWarn = [Rules.GrainClass, Rules.ForgottenRule, Rules.Backtracking],
+    };
 
     public void Dispose() => _project.Dispose();
 

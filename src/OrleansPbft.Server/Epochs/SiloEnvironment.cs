@@ -76,12 +76,12 @@ internal sealed class SiloEnvironment : LifecycleService, INodeEnvironment, INod
 
     public string DeclareLostCommand =>
         ConfigFolder.KeepsKeysOnServer(_folder.Path)
-            ? $"run 'pbft keys journal {_options.JournalDirectory} --folder {_folder.Path}' here, and give its line to 'members declare-lost --new-key'"
+            ? $"run 'pbft keys journal {ShellWord.OfPath(_options.JournalDirectory)} --folder {ShellWord.OfPath(_folder.Path)}' here, and give its line to 'members declare-lost --new-key'"
             : _network.DeclareLostCommand
                 + (
                     _options.JournalDirectory == _folder.PathOf(ConfigFolder.Journals)
                         ? ""
-                        : $" --journal {_options.JournalDirectory}"
+                        : $" --journal {ShellWord.OfPath(_options.JournalDirectory)}"
                 );
 
     /// <summary>The application code of this process.</summary>

@@ -21,7 +21,7 @@ internal sealed class FederationMemberNetwork(
     public override ReplicaSet? Linked => links.Identity is null ? null : links.Linked;
 
     public override string DeclareLostCommand =>
-        $"{LaunchCommands.Console} --config {folder.Path} members declare-lost";
+        $"{LaunchCommands.Console} --config {ShellWord.OfPath(folder.Path)} members declare-lost";
 
     public override void TryConnections(EpochContext cluster, ReplicaHost replica, X509Certificate2 certificate) =>
         CreateLinks(cluster, replica, certificate);

@@ -1,7 +1,7 @@
-using System.Diagnostics;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Logging.Console;
-using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 
@@ -32,28 +32,8 @@ internal sealed class LogFormatter() : ConsoleFormatter(nameof(LogFormatter))
             $"{DateTimeOffset.Now:HH:mm:ss} {level}: {logEntry.Category}[{logEntry.EventId.Id}] {logEntry.Formatter(logEntry.State, logEntry.Exception)}";
 
         // The logger reuses its writer. So write nothing until all members of the exceptions have returned.
-        string[] lines = logEntry.Exception is { } failure
-            ? [head, .. FailureLog.Flatten(failure).SelectMany(LinesOf)]
-            : [head];
-        foreach (var line in lines)
-            textWriter.WriteLine(TerminalWriter.EscapeLine(line.TrimEnd()));
-    }
-
-    /// <remarks>
-    /// Only the frames that the runtime has recorded get lines of their own. An exception's <c>StackTrace</c> can be
-    /// overridden, or come from another process. What it adds to those frames stays in the line of the message.
-    /// </remarks>
-    private static IEnumerable<string> LinesOf(Exception failure)
-    {
-        var frames = new StackTrace(failure, fNeedFileInfo: true).ToString().TrimEnd();
-        var claimed = failure.StackTrace ?? "";
-        var added = claimed.EndsWith(frames, StringComparison.Ordinal) ? claimed[..^frames.Length] : claimed;
-        return
-        [
-            $" ---> {failure.GetType()}: {failure.Message} {added}",
-            .. frames
-                .Split(Environment.NewLine, StringSplitOptions.RemoveEmptyEntries)
-                .Select(static frame => $"   {frame.Trim()}"),
-        ];
+        var lines = logEntry.Exception is { } failure ? EscapedException.LinesOf(failure) : [];
+        foreach (var line in lines.Prepend(TerminalText.EscapeLine(head.TrimEnd())))
+            textWriter.WriteLine(line);
     }
 }

@@ -92,6 +92,7 @@ internal static class SiloWiring
     public static void AddPbftSilo(this IServiceCollection services)
     {
         services.TryAddSingleton(new PbftSilo(CanHostGrains: IGrainsModule.Deployed is not null));
+        EscapingLogger.AddTo(services);
         services.TryAddSingleton<SkippedMembers>();
         services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
             ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),

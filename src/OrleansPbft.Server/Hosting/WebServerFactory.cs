@@ -1,3 +1,5 @@
+using OrleansPbft.Gateway;
+
 namespace OrleansPbft.Server;
 
 /// <summary>
@@ -24,6 +26,7 @@ internal sealed class WebServerFactory(
             new(WebHostDefaults.ServerUrlsKey, urls),
         ]);
         builder.WebHost.UseKestrel();
+        EscapingLogger.AddTo(builder.Services);
         builder.Services.AddRouting().AddSingleton<IHostLifetime, NoSignals>();
 
         // Register existing instances, so that only the application's container disposes of them.

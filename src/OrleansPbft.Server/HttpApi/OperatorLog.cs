@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Http.Extensions;
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
@@ -164,6 +165,6 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     {
         foreach (var secret in access.Operators.Select(static token => token.Secret).Append(access.ApplicationToken))
             text = secret is "" ? text : text.Replace(secret, "***").Replace(Uri.EscapeDataString(secret), "***");
-        return TerminalWriter.EscapeLine(text); // an application's own logger may not escape it
+        return TerminalText.EscapeLine(text); // an application's own logger may not escape it
     }
 }

@@ -167,7 +167,8 @@ public sealed class PbftOptions
 
     internal bool HasChosenStorage => !string.IsNullOrWhiteSpace(JournalDirectory);
 
-    internal bool HasJournals => HasChosenStorage && !JournalDirectory.Equals(InMemory, StringComparison.OrdinalIgnoreCase);
+    internal bool HasJournals =>
+        HasChosenStorage && !JournalDirectory.Equals(InMemory, StringComparison.OrdinalIgnoreCase);
 
     /// <summary>Makes the exception with which a silo refuses its configuration.</summary>
     internal static OptionsValidationException Invalid(IEnumerable<string> problems) =>

@@ -28,7 +28,7 @@ internal sealed class OrleansMemberNetwork(
     private static readonly TimeSpan DrainDelay = TimeSpan.FromMilliseconds(250);
 
     public override string DeclareLostCommand =>
-        $"{LaunchCommands.Console} --endpoint ANOTHER-SILO members declare-lost --folder {folder.Path}";
+        $"{LaunchCommands.Console} --endpoint ANOTHER-SILO members declare-lost --folder {ShellWord.OfPath(folder.Path)}";
 
     public override async Task DrainAsync(CancellationToken cancellationToken) =>
         await Task.Delay(DrainDelay, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
@@ -27,19 +28,6 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     private readonly HashSet<(string Method, Type Exception)> _logged = [];
     private long _periodBegan;
     private long _suppressed;
-
-    /// <summary>Lists an exception and all its inner exceptions, depth first and without recursion.</summary>
-    public static IEnumerable<Exception> Flatten(Exception failure)
-    {
-        for (var pending = new Stack<Exception>([failure]); pending.TryPop(out var next); )
-        {
-            yield return next;
-            if (next is AggregateException all)
-                all.InnerExceptions.Reverse().ToList().ForEach(pending.Push);
-            else if (next.InnerException is { } inner)
-                pending.Push(inner);
-        }
-    }
 
     /// <summary>Logs the failure of an operation.</summary>
     public void Report(ReadOnlySpan<byte> operation, Exception failure)
@@ -72,8 +60,8 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
 
     /// <summary>Loggers recurse into inner exceptions, so too many of those could overflow the stack.</summary>
     private static Exception Limit(Exception failure) =>
-        Flatten(failure).Skip(MaxExceptions).Any()
-            ? Flatten(failure).First(static cause => cause.InnerException is null)
+        EscapedException.Flatten(failure).Skip(MaxExceptions).Any()
+            ? EscapedException.Flatten(failure).First(static cause => cause.InnerException is null)
             : failure;
 
     /// <summary>True for a deliberate refusal, whose message tells its caller all there is to know.</summary>

@@ -148,7 +148,7 @@ public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSi
 
         var first = await RunAsync("list", "list/", "--limit", "2");
         Assert.Matches(
-            @"^list/a = x  \(version \d+\)\nlist/b = x  \(version \d+\)\n  more: --after 'list/b'\n",
+            @"^list/a = x  \(version \d+\)\nlist/b = x  \(version \d+\)\n  more: --after list/b\n",
             first.Output
         );
         var rest = (await RunAsync("list", "list/", "--after", "list/b", "--json")).Json;

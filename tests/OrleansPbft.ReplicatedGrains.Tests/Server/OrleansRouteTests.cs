@@ -111,6 +111,21 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
     }
 
     [Fact]
+    public async Task A_client_that_has_invented_its_key_sends_no_call_id()
+    {
+        await using var client = await PbftClient.ConnectAsync(
+            new PbftClientOptions().UseOrleans(cluster.Orleans.Client),
+            TestContext.Current.CancellationToken
+        );
+        var depot = client.GetGrain<IDepot>(_key);
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => depot.WithCallId("invoice").Add(100));
+
+        Assert.Contains("PbftClientOptions.KeyFile", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(1, await depot.Add(1));
+    }
+
+    [Fact]
     public async Task An_ordinary_grain_gets_a_reference_with_its_call_id_or_is_not_called()
     {
         Assert.Equal(1, await PassAsync(isClient: false));

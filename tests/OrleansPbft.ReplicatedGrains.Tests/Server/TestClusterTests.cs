@@ -113,9 +113,9 @@ public sealed class TestClusterTests
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(
-                siloBuilder.DefaultToMemory().AddPbftLocalCluster(static options =>
-                    options.RoleAuthority = $"{Authority.PublicKey.ClientId}"
-                ),
+                siloBuilder
+                    .DefaultToMemory()
+                    .AddPbftLocalCluster(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
                 typeof(UnenforceableRuleTests.Till)
             );
     }

@@ -19,11 +19,12 @@ public sealed class ForgottenRuleTests
             ("", "", "[Indexed, AllowRead(GrainData.Keys)] int Size => 1;"),
         ];
         using var project = new TestProject { NoWarn = [] };
-        var grains = rules.Select(static (rule, i) =>
-            $$"""
-            public interface IBox{{i}} : IReplicatedGrain, IGrainWithStringKey { {{rule.OnMethod}} Task Open(); Task Close(); Task Peek(); }
-            {{rule.OnClass}} public class Box{{i}} : Box, IBox{{i}} { {{rule.Member}} } // PBFT018
-            """
+        var grains = rules.Select(
+            static (rule, i) =>
+                $$"""
+                    public interface IBox{{i}} : IReplicatedGrain, IGrainWithStringKey { {{rule.OnMethod}} Task Open(); Task Close(); Task Peek(); }
+                    {{rule.OnClass}} public class Box{{i}} : Box, IBox{{i}} { {{rule.Member}} } // PBFT018
+                    """
         );
 
         var errors = project.Check(
@@ -38,7 +39,9 @@ public sealed class ForgottenRuleTests
             """
         );
 
-        Assert.All(errors, static error => Assert.Matches("error PBFT018: .* call Close, (Open, )?Peek\\. ", $"{error}"));
+        Assert.All(errors, static error =>
+            Assert.Matches("error PBFT018: .* call Close, (Open, )?Peek\\. ", $"{error}")
+        );
         Assert.Equal(rules.Length, errors.Count);
     }
 

@@ -1,4 +1,5 @@
 using OrleansPbft.Admin;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 
 namespace OrleansPbft.Node;
@@ -44,7 +45,7 @@ internal static class CallProblem
     /// there, between the grain type and the method.
     /// </summary>
     public static string Sanitize(string text, int maxLength = MaxNameLength) =>
-        TerminalWriter.EscapeLine(
+        TerminalText.EscapeLine(
             text.Length <= maxLength ? text : $"{text[..(maxLength / 2)]}...{text[^(maxLength / 2)..]}"
         );
 }

@@ -4,6 +4,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Orleans.Streams;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -18,7 +19,9 @@ internal sealed partial class ClientStreamProvider(Func<Task<IPbftClient>> conne
     private readonly ConcurrentDictionary<object, (StreamPath Stream, IGrainContext? Grain)> _subscriptions = new(
         ReferenceEqualityComparer.Instance
     );
-    private readonly ILogger? _log = services?.GetService<ILogger<ClientStreamProvider>>();
+    private readonly ILogger? _log = services?.GetService<ILogger<ClientStreamProvider>>() is { } log
+        ? new EscapingLogger(log)
+        : null;
 
     public string Name => StreamPath.ProviderName;
 

@@ -20,7 +20,12 @@ public sealed class OwnServiceTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _run = SiloRunner.RunAsync(
-            ["--Urls=http://127.0.0.1:0", "--Logging:LogLevel:Default=Warning", "--Pbft:MaxRequestBytes=32768", "--Pbft:JournalDirectory=:memory:"],
+            [
+                "--Urls=http://127.0.0.1:0",
+                "--Logging:LogLevel:Default=Warning",
+                "--Pbft:MaxRequestBytes=32768",
+                "--Pbft:JournalDirectory=:memory:",
+            ],
             Configure,
             _output,
             _output

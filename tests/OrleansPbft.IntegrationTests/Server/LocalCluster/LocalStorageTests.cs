@@ -20,7 +20,9 @@ public sealed class LocalStorageTests : IDisposable
     public async Task An_own_host_does_not_start_until_it_has_chosen(params string[] settings)
     {
         var builder = Host.CreateEmptyApplicationBuilder(new() { Args = settings });
-        builder.UseOrleans(static silo => silo.UseSingleSiloClustering().UseSmallDirectoryCache().AddPbftLocalCluster());
+        builder.UseOrleans(static silo =>
+            silo.UseSingleSiloClustering().UseSmallDirectoryCache().AddPbftLocalCluster()
+        );
         using var host = builder.Build();
 
         var refusal = await Assert.ThrowsAsync<OptionsValidationException>(() =>
