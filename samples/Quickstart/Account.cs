@@ -8,12 +8,14 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
     [Authorize(Roles = "teller")]
     Task<long> Deposit(long cents);
+
+    [Authorize]
     Task Transfer(IAccount to, long cents); // calls another grain: one transaction
 
     [GrainsOnly]
     Task Receive(long cents); // no client can call this
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<long> Balance(); // read without ordering
 }
 

@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Authorization;
 using Orleans.Concurrency;
 using OrleansPbft;
 
@@ -7,13 +8,15 @@ namespace Register;
 public interface ICertificate : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Certifies the part. Whoever does so is its issuer.</summary>
+    [AllowAnonymous]
     Task<Entry> Issue(string part, DateOnly validUntil);
 
     /// <summary>Ends the certificate. Only its issuer can do that.</summary>
+    [AllowAnonymous]
     Task<Entry> Revoke(string reason);
 
     /// <summary>Shows the certificate; null if there is none.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<Entry?> Show();
 }
 

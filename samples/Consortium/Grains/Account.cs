@@ -37,13 +37,13 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
     [GrainsOnly(typeof(IAccount), typeof(IToken))]
     Task Book(Moved moved);
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task RequireOpen();
 
-    [ReadOnly]
+    [Authorize, ReadOnly]
     Task<long> Balance();
 
-    [ReadOnly]
+    [Authorize, ReadOnly]
     Task<long> Allowance(string spender);
 }
 

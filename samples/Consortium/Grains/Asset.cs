@@ -29,10 +29,10 @@ public interface IAsset : IReplicatedGrain, IGrainWithStringKey
     [GrainsOnly(typeof(IAuction))]
     Task Release(string owner);
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<Facts> Read();
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<bool> IsThere();
 }
 

@@ -36,7 +36,7 @@ public interface IAuction : IReplicatedGrain, IGrainWithStringKey
     Task Delete();
 
     /// <summary>Returns null if there is no such auction.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<Standing?> Show();
 }
 

@@ -9,15 +9,15 @@ namespace Consortium;
 public interface ICatalog : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Finds assets by <c>owner</c>, <c>colour</c> or <c>size</c>.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<AssetPage> Find(string field, string value, int limit = 50, string? after = null);
 
     /// <summary>Lists assets by their ids. An empty bound leaves that end open.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<AssetPage> Between(string from, string before, int limit = 50, string? after = null);
 
     /// <summary>Lists four auctions. Anybody can displace those, so a bidder must remember the ids of their own.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<Standing[]> LatestAuctions();
 
     /// <summary>Gives away all assets of a colour, and returns their number. If one refuses, none changes.</summary>

@@ -18,11 +18,11 @@ public interface IToken : IReplicatedGrain, IGrainWithStringKey
     [Authorize(Roles = "minter")]
     Task Burn(long amount);
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<long> Supply();
 
     /// <summary>Lists the first 50 proposals, by their proposers' names.</summary>
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<List<MintProposal>> Proposals();
 }
 

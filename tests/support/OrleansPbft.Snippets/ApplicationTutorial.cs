@@ -13,9 +13,10 @@ namespace Snippets.ApplicationTutorial
         [Authorize(Roles = "seller")]
         Task Sell(string buyer);
 
+        [Authorize]
         Task Give(string receiver);
 
-        [ReadOnly]
+        [AllowAnonymous, ReadOnly]
         Task<string?> GetOwner();
     }
 
@@ -130,9 +131,10 @@ namespace Snippets.ApplicationTutorial.Upgraded
         [Authorize(Roles = "seller")]
         Task Sell(string buyer);
 
+        [Authorize]
         Task Give(string receiver);
 
-        [ReadOnly]
+        [AllowAnonymous, ReadOnly]
         Task<string?> GetOwner();
     }
 

@@ -1,4 +1,5 @@
 // The code of docs/guides/projections.md.
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
@@ -8,7 +9,10 @@ namespace Snippets.Projections;
 
 public interface IShop : IReplicatedGrain, IGrainWithStringKey
 {
+    [AllowAnonymous]
     Task Open(string city);
+
+    [AllowAnonymous]
     Task SetStock(string item, int count);
 }
 

@@ -1,4 +1,5 @@
 // The code of docs/guides/state.md.
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Concurrency;
@@ -12,9 +13,10 @@ public interface IShop : IReplicatedGrain, IGrainWithStringKey
 {
     static CollectionName<IShop, KeyValuePair<(string, long), Order>> Orders => new("orders");
 
+    [AllowAnonymous]
     Task<long> Place(string customer, Order order);
 
-    [ReadOnly]
+    [AllowAnonymous, ReadOnly]
     Task<List<Order>> LatestOf(string customer);
 }
 

@@ -1,4 +1,5 @@
 // The code of docs/guides/streams.md.
+using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.Logging;
 using Orleans.Providers.Streams.Common;
 using Orleans.Streams;
@@ -8,6 +9,7 @@ namespace Snippets.Streams;
 
 public interface IRadio : IReplicatedGrain, IGrainWithStringKey
 {
+    [AllowAnonymous]
     Task Play(string song);
 }
 

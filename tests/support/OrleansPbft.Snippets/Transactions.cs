@@ -8,6 +8,8 @@ public interface IAccount : IReplicatedGrain, IGrainWithStringKey
 {
     [Authorize(Roles = "teller")]
     Task Deposit(long cents);
+
+    [Authorize]
     Task Transfer(string to, long cents);
 
     [GrainsOnly(typeof(IAccount))]
