@@ -146,6 +146,6 @@ internal sealed record AdminKeyAccess(
     {
         Context.OnAnsweredAsync().GetAwaiter().GetResult();
         foreach (var line in lines)
-            Context.Io.Errors.WriteLine(Admin.TerminalText.EscapeLine(line));
+            Context.Io.Errors.WriteLine(TerminalText.EscapeLine(line));
     }
 }

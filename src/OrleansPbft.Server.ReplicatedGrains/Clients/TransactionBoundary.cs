@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Refuses Orleans calls that a rollback could not undo, before they are sent: those that replicated code makes,
-/// and writes to replicas from inside an Orleans transaction.
+/// and writes to replicas from inside an Orleans transaction or from Orleans' dashboard.
 /// </summary>
 internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
 {
@@ -14,13 +14,22 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
     {
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse($"{NameOf(context)} through Orleans");
-        if (TransactionContext.GetTransactionInfo() is null || !WritesToReplicas(context))
-            return context.Invoke();
-        throw new NotSupportedException(
-            $"{NameOf(context)} was called inside an Orleans transaction, whose abort could not undo the call. The call was not sent. "
-                + "Call it outside of the transaction, or make the calling grain a replicated one too: all calls that it makes are one transaction."
-        );
+        if (TransactionContext.GetTransactionInfo() is not null && WritesToReplicas(context))
+            throw RemoteGrainFactory.RefuseInTransaction(NameOf(context));
+        if (IsOfDashboard(context) && WritesToReplicas(context))
+            throw new NotSupportedException(
+                $"Orleans' dashboard may call only [ReadOnly] methods, and not {NameOf(context)}."
+            );
+        return context.Invoke();
     }
+
+    /// <summary>To show a state, the dashboard calls each method without parameters that returns the state's type.</summary>
+    private static bool IsOfDashboard(IOutgoingGrainCallContext context) =>
+        context.SourceContext?.GrainInstance?.GetType() is { Name: "DashboardGrain", Namespace: { } name }
+        && (
+            name.StartsWith("Orleans.Dashboard", StringComparison.Ordinal)
+            || name.StartsWith("OrleansDashboard", StringComparison.Ordinal)
+        );
 
     private static bool WritesToReplicas(IOutgoingGrainCallContext context) =>
         context.InterfaceMethod.DeclaringType == typeof(IClientGrain)

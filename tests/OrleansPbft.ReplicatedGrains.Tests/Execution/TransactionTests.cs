@@ -42,7 +42,7 @@ public sealed class TransactionTests
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task An_orleans_transaction_can_read_a_replicated_grain_but_not_write_to_it()
+    public async Task An_orleans_transaction_and_the_dashboard_can_read_a_replicated_grain_but_not_write_to_it()
     {
         using var silo = await HostTests.StartAsync(typeof(CounterGrain), add: static silo => silo.UseTransactions());
         var grains = silo.Services.GetRequiredService<IGrainFactory>();
@@ -57,10 +57,27 @@ public sealed class TransactionTests
             StringComparison.Ordinal
         );
         Assert.StartsWith(
-            "IClientGrain.Submit was called inside an Orleans transaction",
+            "ICounterGrain.Add was called inside an Orleans transaction",
             throughClient.GetBaseException().Message,
             StringComparison.Ordinal
         );
+        await Assert.ThrowsAsync<NotSupportedException>(() =>
+            grains.GetGrain<Orleans.Dashboard.StandIn.IDashboardGrain>(0).GetGrainState(writes: true)
+        );
+        Assert.Equal(
+            0,
+            await grains.GetGrain<Orleans.Dashboard.StandIn.IDashboardGrain>(0).GetGrainState(writes: false)
+        );
+
+        // The tester's references pass no call filter, like those of an Orleans client and of a PbftClient.
+        var outside = new ReplicatedGrainTester(typeof(CounterGrain)).GetGrain<ICounterGrain>("shared");
+        var ofClient = await Assert.ThrowsAnyAsync<Exception>(() =>
+            silo
+                .Services.GetRequiredService<ITransactionClient>()
+                .RunTransaction(TransactionOption.Create, () => (Task)outside.Add(2))
+        );
+        Assert.IsType<NotSupportedException>(ofClient.GetBaseException());
+        Assert.Equal(0, await outside.Count());
         Assert.Equal((0, 1), (await caller.ReadCounter(), await grains.GetGrain<ICounterGrain>("shared").Add(1)));
         await silo.StopAsync(Cancelled);
     }

@@ -2,6 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests;
