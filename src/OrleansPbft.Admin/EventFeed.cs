@@ -99,7 +99,7 @@ internal static class EventFeed
 /// <summary>
 /// Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.
 /// </summary>
-/// <remarks>.NET 10's <c>SseParser</c> limits neither an event's size nor the stream's silence.</remarks>
+/// <remarks>.NET 11's <c>SseParser</c> limits neither an event's size nor the stream's silence.</remarks>
 /// <param name="stream">The response body, which the caller disposes of.</param>
 /// <param name="time">Measures silence; null for the system's clock.</param>
 internal sealed class EventStreamReader(Stream stream, TimeProvider? time = null)

@@ -210,7 +210,13 @@ public sealed class HostTests
     internal static InProcessTestClusterBuilder Builder(short silos) =>
         new InProcessTestClusterBuilder(silos)
             .ConfigureHost(static host => host.Services.AddPbftSerializer())
-            .ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache().DefaultToMemory());
+            .ConfigureSilo(
+                static (_, silo) =>
+                    silo.UseSmallDirectoryCache()
+                        .Services.PostConfigure<PbftOptions>(static pbft =>
+                            pbft.JournalDirectory = pbft.HasChosenStorage ? pbft.JournalDirectory : PbftOptions.InMemory
+                        )
+            );
 
     internal static Task EventuallyAsync(Func<Task<bool>> condition)
     {

@@ -119,7 +119,8 @@ public sealed class OrleansRouteTests(OrleansRouteTests.Cluster cluster) : IClas
         );
         var depot = client.GetGrain<IDepot>(_key);
 
-        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => depot.WithCallId("invoice").Add(100));
+        // An earlier run may have sent the id under its own key.
+        var refusal = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() => depot.WithCallId("invoice").Add(100));
 
         Assert.Contains("PbftClientOptions.KeyFile", refusal.Message, StringComparison.Ordinal);
         Assert.Equal(1, await depot.Add(1));

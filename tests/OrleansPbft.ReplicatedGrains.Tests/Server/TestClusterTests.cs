@@ -113,9 +113,12 @@ public sealed class TestClusterTests
 
         public void Configure(ISiloBuilder siloBuilder) =>
             HostTests.AddGrain(
-                siloBuilder
-                    .DefaultToMemory()
-                    .AddPbftLocalCluster(static options => options.RoleAuthority = $"{Authority.PublicKey.ClientId}"),
+                siloBuilder.AddPbftLocalCluster(static options =>
+                    (options.JournalDirectory, options.RoleAuthority) = (
+                        PbftOptions.InMemory,
+                        $"{Authority.PublicKey.ClientId}"
+                    )
+                ),
                 typeof(UnenforceableRuleTests.Till)
             );
     }

@@ -1,5 +1,3 @@
-using Microsoft.Extensions.Configuration;
-using Microsoft.Extensions.Configuration.Memory;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -15,7 +13,11 @@ internal static class TestHost
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
         new DirectoryStoppingHost(
             Host.CreateEmptyApplicationBuilder(new() { Args = settings })
-                .UseOrleans(silo => configure(silo.UseSmallDirectoryCache().DefaultToMemory()))
+                .UseOrleans(silo =>
+                {
+                    configure(silo.UseSmallDirectoryCache());
+                    silo.DefaultToMemory();
+                })
                 .Build()
         );
 
@@ -42,13 +44,10 @@ internal static class TestHost
     public static ISiloBuilder UseSmallDirectoryCache(this ISiloBuilder silo) =>
         silo.Configure<GrainDirectoryOptions>(static directory => directory.CacheSize = 10_000);
 
-    /// <summary>Chooses memory for a local cluster, unless the test or a member's folder has named a directory.</summary>
+    /// <summary>Chooses memory for a local cluster, unless the test or a member's folder has named a directory before.</summary>
     public static ISiloBuilder DefaultToMemory(this ISiloBuilder silo)
     {
-        ((IConfigurationBuilder)silo.Configuration).Sources.Insert(
-            0,
-            new MemoryConfigurationSource { InitialData = [new("Pbft:JournalDirectory", ":memory:")] }
-        );
+        silo.Configuration["Pbft:JournalDirectory"] ??= ":memory:";
         return silo;
     }
 

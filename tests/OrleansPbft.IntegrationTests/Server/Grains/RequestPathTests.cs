@@ -48,7 +48,7 @@ public sealed class RequestPathTests
     {
         using var folders = new MemberFolders();
         var (builder, started) = (new InProcessTestClusterBuilder(4), -1);
-        builder.ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache().DefaultToMemory());
+        builder.ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
         builder.ConfigureSilo(
             (_, silo) =>
