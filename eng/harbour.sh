@@ -75,7 +75,7 @@ compile() {
 
 # compile_project BUILD PROJECT NAME [OPTION...]: builds a project, and moves its output to the build's folder of that name.
 compile_project() (
-  cd "$work/$1/source" || return
+  cd -P "$work/$1/source" || return
   build=$1 run_dotnet build "$2" --verbosity quiet -p:RunAnalyzers=false "${@:4}"
   mv -T "$2"/bin/Debug/net* "$work/$1/$3"
 )
