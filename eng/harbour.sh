@@ -76,11 +76,9 @@ compile() {
 # compile_project BUILD PROJECT NAME [OPTION...]: builds a project, and moves its output to the build's folder of that name.
 compile_project() (
   cd -P "$work/$1/source" || return
-  build=$1 run_dotnet build "$2" --verbosity quiet -p:RunAnalyzers=false "${@:4}"
+  "$work/$1/dotnet" build "$2" --verbosity quiet -p:RunAnalyzers=false "${@:4}"
   mv -T "$2"/bin/Debug/net* "$work/$1/$3"
 )
-
-run_dotnet() { "$work/$build/dotnet" "$@"; }
 
 # The console of a release may need an older .NET than the application that uses the release.
 pbft() { "$(realpath "$work/$build/console")/../dotnet" "$work/$build/console/OrleansPbft.ClientConsole.dll" --timeout 120 "$@"; }
@@ -112,7 +110,9 @@ new_cluster() {
 endpoint_of() { echo "http://127.0.0.1:$((port + 10 + ${1#replica-}))"; }
 
 # callers STEP [SETTING...]: runs a step of the application's callers.
-callers() { run_dotnet "$(application 2)" "$1" --Files callers "${route[@]}" "${@:2}"; }
+callers() (become_callers "$@")
+
+become_callers() { exec "$work/$build/dotnet" "$(application 2)" "$1" --Files callers "${route[@]}" "${@:2}"; }
 
 # Until the gate opens, no silo answers a request of the outbox.
 close_gate() { touch gate; }
