@@ -16,6 +16,7 @@ internal static class IndexCommands
         var after = command.AddOption<string?>("--after", "cursor", "Continue after an earlier page.");
         var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
         var unindexed = command.AddFlag("--unindexed", "List the grains for which the index has failed instead.");
+        var incomplete = command.AddFlag("--allow-incomplete", "Answer although the index has failed for some grains.");
         index.CompletionSources.Add(line =>
             IndexesOf(context.KnownGrains(), line.ParseResult.GetValue(grain)).Select(static contract => contract.Name)
         );
@@ -24,8 +25,10 @@ internal static class IndexCommands
         {
             var (type, name) = (parse.GetRequiredValue(grain), parse.GetRequiredValue(index));
             var query = range.Read(parse);
-            if (parse.GetValue(unindexed) && query is not ([], null, null, null, false))
-                throw new UsageException("Unindexed grains have no value. Use --unindexed without a range.");
+            if (parse.GetValue(unindexed) && (query is not ([], null, null, null, false) || parse.GetValue(incomplete)))
+                throw new UsageException(
+                    "Unindexed grains have no value. Use --unindexed without a range and --allow-incomplete."
+                );
 
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             if (parse.GetValue(unindexed))
@@ -38,7 +41,14 @@ internal static class IndexCommands
             }
 
             var page = await grains.ReadAsync<IndexPage>(
-                GrainCall.FindKeys(type, name, query, parse.GetValue(after), parse.GetValue(limit)),
+                GrainCall.FindKeys(
+                    type,
+                    name,
+                    query,
+                    parse.GetValue(after),
+                    parse.GetValue(limit),
+                    parse.GetValue(incomplete)
+                ),
                 cancelled
             );
             string[] notes =

@@ -53,7 +53,7 @@ internal static class BacklogFindings
             yield return new(
                 "grains-unindexed",
                 null,
-                $"Grains that an index lacks, because its getter or their migration has failed: {unindexed}. Calls that change them may fail.",
+                $"Grains that an index lacks, because its getter or their migration has failed: {unindexed}. Queries of that index fail, and calls that change those grains may fail.",
                 "'pbft grains indexes TYPE' names the index, and 'pbft grains find TYPE INDEX --unindexed' lists the grains. Repair or delete them, or correct the code in an upgrade."
             );
         }

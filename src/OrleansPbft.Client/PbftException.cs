@@ -158,8 +158,11 @@ public sealed class PbftCallIdConflictException(string message)
         };
 }
 
-/// <summary>A query needs an index that is still being filled. Nothing changed. Try again later.</summary>
-/// <param name="message">Names the index, and reports the progress of the fill.</param>
+/// <summary>
+/// A query needs an index that is still being filled or that lacks grains, or a read needs a grain's owners, which are
+/// still being computed. Nothing changed. Try again later.
+/// </summary>
+/// <param name="message">Names the index or the grain type, and says what is missing.</param>
 public sealed class PbftIndexNotReadyException(string message)
     : PbftException("index-not-ready", message, mayHaveExecuted: false);
 

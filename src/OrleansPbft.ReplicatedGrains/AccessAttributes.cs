@@ -65,8 +65,8 @@ public enum GrainData
 
     /// <summary>
     /// Who changed each grain, when, and through which method (<see cref="KeepHistoryAttribute"/>). The values and
-    /// events in a history also need <see cref="State"/> and <see cref="Events"/>. In the ledger, this permission
-    /// reveals the arguments and results of other clients' direct calls to the grain.
+    /// events in a history also need <see cref="State"/> and <see cref="Events"/>. Together with <see cref="State"/>,
+    /// it reveals the arguments and results of other clients' direct calls to the grain in the ledger.
     /// </summary>
     History = 8,
 

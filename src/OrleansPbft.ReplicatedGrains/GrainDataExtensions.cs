@@ -44,7 +44,9 @@ public static class GrainDataExtensions
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <param name="cancellationToken">Cancels the wait.</param>
     /// <returns>A page of keys.</returns>
-    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="PbftIndexNotReadyException">
+    /// The index is being filled. Or it lacks grains, and the range lacks <see cref="ValueRange.AllowIncomplete"/>.
+    /// </exception>
     /// <exception cref="UnauthorizedAccessException">The client may not query this range.</exception>
     /// <exception cref="PbftOperationException">There is no such index, or an argument does not fit it.</exception>
     /// <exception cref="PbftException">The cluster did not answer, or refused the request for another reason.</exception>
@@ -63,7 +65,7 @@ public static class GrainDataExtensions
         ArgumentNullException.ThrowIfNull(range);
         return ReadAsync<IndexPage>(
             client,
-            GrainCall.FindKeys(NameOf<TGrain>(), $"{index}", range.Query, after, limit),
+            GrainCall.FindKeys(NameOf<TGrain>(), $"{index}", range.Query, after, limit, range.AllowsIncomplete),
             cancellationToken
         );
     }

@@ -120,11 +120,11 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <see cref="Key"/>. An owner is a name, such as <c>ada@bank</c>, or all names of a domain, such as <c>@bank</c>.
     /// </summary>
     /// <remarks>
-    /// <para>An override is evaluated and stored whenever the grain is saved, and until then the grain has no owner. It
-    /// may read only the grain's key and stored data. It may return at most 32 strings of up to 320 characters, of
+    /// <para>An override is evaluated and stored whenever the grain is saved, and for all grains after its code has
+    /// changed. It may read only the grain's key and stored data. It may return at most 32 strings of up to 320 characters, of
     /// which null and empty ones are ignored. Otherwise the call fails.</para>
-    /// <para>An owner can also read the history and events that predate its ownership. Owners do not restrict who may
-    /// call a method (see <c>pbft docs authorization owners</c>).</para>
+    /// <para>An owner can also read the history and events that predate its ownership, but not those of a deleted grain
+    /// with the same key. Owners do not restrict who may call a method (see <c>pbft docs authorization owners</c>).</para>
     /// </remarks>
     /// <example>
     /// <code>
@@ -243,7 +243,8 @@ public abstract class ReplicatedGrain : IGrainBase
     /// The history continues with an entry that names this call's caller, but contains none of the call's values.
     /// </summary>
     /// <remarks>
-    /// The ledger, stream items and the results of call ids may contain other copies (see <c>pbft docs erasure</c>).
+    /// No client gets the grain's stream items, calls of observers or entries of the ledger from earlier transactions
+    /// either. The replicas still store those, and the results of call ids (see <c>pbft docs erasure</c>).
     /// The log of a journaled grain is part of its state, which <see cref="DeleteGrain"/> deletes.
     /// </remarks>
     /// <exception cref="OperationRejectedException">The call is read-only.</exception>
@@ -302,7 +303,9 @@ public abstract class ReplicatedGrain : IGrainBase
     /// <param name="limit">The maximum number of keys, from 1 to 1,000.</param>
     /// <typeparam name="TGrain">The grains' interface.</typeparam>
     /// <returns>A page of keys.</returns>
-    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="PbftIndexNotReadyException">
+    /// The index is being filled. Or it lacks grains, and the range lacks <see cref="ValueRange.AllowIncomplete"/>.
+    /// </exception>
     /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
     /// <exception cref="ArgumentNullException"><paramref name="index"/> or <paramref name="range"/> is null.</exception>
     protected IndexPage FindKeys<TGrain>(
@@ -316,7 +319,13 @@ public abstract class ReplicatedGrain : IGrainBase
         ArgumentNullException.ThrowIfNull(index);
         ArgumentNullException.ThrowIfNull(range);
         var grain = Transaction.Classes.Get(GrainInterface.Of(typeof(TGrain)).Name);
-        return new IndexQuery(Transaction, grain, reader: null).Find($"{index}", range.Query, after, limit);
+        return new IndexQuery(Transaction, grain, reader: null).Find(
+            $"{index}",
+            range.Query,
+            after,
+            limit,
+            range.AllowsIncomplete
+        );
     }
 
     private sealed record ReminderHandle(string ReminderName) : IGrainReminder;

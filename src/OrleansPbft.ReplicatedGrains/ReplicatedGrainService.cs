@@ -77,7 +77,11 @@ internal sealed class ReplicatedGrainService(
     }
 
     /// <summary>The cluster's options, for checking stored data against its limits.</summary>
-    public ProtocolOptions Options { get; set; } = new() { Cluster = new(4) };
+    public ProtocolOptions Options
+    {
+        get;
+        set => (field, Feature<UpgradePoll>().FormatVersion) = (value, value.FormatVersion);
+    } = new() { Cluster = new(4) };
 
     public IReadOnlyDictionary<string, int> Waiting => Feature<OutboxBacklog>().Waiting;
 
@@ -180,29 +184,8 @@ internal sealed class ReplicatedGrainService(
         return copy;
     }
 
-    /// <remarks>
-    /// Decides whether a client may see another client's call in the ledger. Only the read rules of the directly called
-    /// grain count. Otherwise a less protected grain that the call also changed would expose the call's arguments and
-    /// result.
-    /// </remarks>
-    bool ILedgerAccess.MayRead(ClientId reader, ReadOnlySpan<byte> operation)
-    {
-        try
-        {
-            var signed = SignedCall.TryParse(operation);
-            var call = signed?.Call ?? GrainCall.Decode(operation);
-            return signed?.Signer == reader
-                || call is { Grain: "", Call: nameof(GrainCall.Remind) }
-                || (
-                    classes.Find(call.Grain) is { } grain
-                    && AllowsHistory(grain, grain.Interface.Normalize(call.Key), reader)
-                );
-        }
-        catch (OperationRejectedException)
-        {
-            return false; // the operation is not a valid call, so no class allows reading it
-        }
-    }
+    bool ILedgerAccess.MayRead(ClientId reader, RecordedCall call) =>
+        new LedgerReaders(Values, classes, RoleAuthority, Cluster, Options.FormatVersion).MayRead(reader, call);
 
     bool ILedgerAccess.IsNamed(ClientId client) => ClientDirectory.Contains(Values, client);
 
@@ -238,14 +221,6 @@ internal sealed class ReplicatedGrainService(
             };
 
     private T Feature<T>() => _applier.Features.OfType<T>().Single();
-
-    private bool AllowsHistory(GrainClass grain, string key, ClientId reader) =>
-        new OwnerStore(Values, classes).AllowsRead(
-            grain,
-            GrainData.History,
-            new ClientDirectory(Values, RoleAuthority).Find(reader),
-            key
-        );
 
     private GrainSettings GetSettings() =>
         new($"{Cluster}", RoleAuthority, ListedClients, Members, _applier.MayHaveHidden, _applier.Restores, Removals);

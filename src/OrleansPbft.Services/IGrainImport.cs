@@ -29,5 +29,6 @@ internal interface IGrainImport
     /// <summary>Lists what the classes remove of the checked lines.</summary>
     Removal[] FindRemovals();
 
-    void EndChecking();
+    /// <summary>Completes the state, and returns sentences about what the new cluster lacks, or has yet to compute.</summary>
+    string[] EndChecking();
 }

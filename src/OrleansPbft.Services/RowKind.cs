@@ -58,6 +58,9 @@ internal sealed record RowKind(
     /// <summary>True if a grain type's name follows the prefix, up to a slash or the end. Such rows go with their type.</summary>
     public bool IsByType { get; init; }
 
+    /// <summary>The first FormatVersion that writes such rows.</summary>
+    public int FormatVersion { get; init; } = 1;
+
     public bool Includes(string key) =>
         Prefix.EndsWith('/') ? key.StartsWith(Prefix, StringComparison.Ordinal) : key == Prefix;
 }

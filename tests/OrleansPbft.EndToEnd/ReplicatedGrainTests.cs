@@ -113,6 +113,7 @@ public sealed class ReplicatedGrainTests
                     "ValidUntil",
                     "--before",
                     "2031-01-01",
+                    "--allow-incomplete",
                     "--descending"
                 )
             ).Output

@@ -25,7 +25,7 @@ public sealed partial class LayerTests
         ("Streams", "Events Schemas"),
         ("Feed", "Events Migrations Schemas"),
         ("History", "Events Outbox Schemas Streams"),
-        ("Owners", "History"),
+        ("Owners", "History Indexes"),
     ];
 
     [Fact]
@@ -58,7 +58,7 @@ public sealed partial class LayerTests
             "Execution/GrainRunner.cs: CallIds",
             "Execution/RowPredictor.cs: CallIds",
             // The stored names of the kinds of work, and the history of names and roles.
-            "Scheduling/ScheduledWork.cs: Indexes Migrations Outbox Streams",
+            "Scheduling/ScheduledWork.cs: Indexes Migrations Outbox Owners Streams",
             "Roles/RoleCalls.cs: History",
             // What a class declares.
             "Classes/GrainCallbacks.cs: Outbox",
@@ -148,7 +148,7 @@ public sealed partial class LayerTests
             EventSegments FairQueue GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan
             HeldHead HeldWork HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog
             IndexDrop IndexFill IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan
-            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore QueuedWork Reminder
+            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore OwnerFill QueuedWork Reminder
             ReminderClock ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem
             StreamPath Subscriptions UpgradePoll WorkBacklog WorkOrigin WorkScheduler WorkStore
             """;

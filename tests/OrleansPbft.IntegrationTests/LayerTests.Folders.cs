@@ -42,7 +42,7 @@ public sealed partial class LayerTests
             Scheduling: . Applier Classes Execution Features Roles Serialization Storage Upgrades
             Serialization: . Calls Classes CompilerServices Execution Features Storage Upgrades
             Storage: . Applier Calls Classes CompilerServices Execution Serialization
-            Testing: . Applier Calls Classes Features Scheduling Serialization Upgrades
+            Testing: . Applier Calls Classes Features Roles Scheduling Serialization Storage Upgrades
             Upgrades: . Applier Classes Execution Features Roles Scheduling Serialization Storage
             """,
         ["Server"] = """

@@ -26,8 +26,7 @@ public interface ICatalog : IReplicatedGrain, IGrainWithStringKey
 }
 
 /// <param name="Next">Pass it as <c>after</c> to get the next page; null on the last page.</param>
-/// <param name="Unindexed">How many assets the index lacks, because its getter has failed after an upgrade.</param>
-public sealed record AssetPage(List<ListedAsset> Items, string? Next, long Unindexed);
+public sealed record AssetPage(List<ListedAsset> Items, string? Next);
 
 public sealed record ListedAsset(string Id, Facts Facts);
 
@@ -62,8 +61,6 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
     public async Task<int> GiveAll(string colour, string to)
     {
         var found = FindKeys(IAsset.ByColourAndValue, ValueRange.Of(colour));
-        if (found.Unindexed > 0)
-            throw new InvalidOperationException("The index lacks some assets. Give them one by one.");
         if (found.Next is not null)
             throw new InvalidOperationException($"Too many assets are {colour}. Give them one by one.");
         foreach (var id in found.Keys)
@@ -76,6 +73,6 @@ public sealed class Catalog : ReplicatedGrain, ICatalog
         List<ListedAsset> items = [];
         foreach (var id in found.Keys)
             items.Add(new(id, await GrainFactory.GetGrain<IAsset>(id).Read()));
-        return new(items, found.Next, found.Unindexed);
+        return new(items, found.Next);
     }
 }

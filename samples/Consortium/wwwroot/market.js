@@ -64,11 +64,10 @@ onSubmit(byId('register'), ({ asset: id, colour, size, value }) => {
   return call(`registers the ${id}`, asset(id), 'Create', { facts });
 });
 
-function assetsView({ items, next, unindexed }) {
+function assetsView({ items, next }) {
   const remarks = [
     items.length === 0 && 'No assets.',
     next && `These are only the first ${items.length}.`,
-    unindexed > 0 && `The index lacks ${unindexed} assets, so some may be missing here.`,
   ];
   return [...items.map(assetView), ...remarks.filter(Boolean).map((remark) => article(note(remark)))];
 }

@@ -98,8 +98,17 @@ internal sealed record GrainCall(
         With(nameof(ListKeys), grain, after, limit);
 
     /// <summary>Asks for an <see cref="IndexPage"/> of the grains whose indexed values are in a range.</summary>
-    public static GrainCall FindKeys(string grain, string index, RangeQuery range, string? after, int limit) =>
-        With(nameof(FindKeys), grain, index, range, after, limit);
+    public static GrainCall FindKeys(
+        string grain,
+        string index,
+        RangeQuery range,
+        string? after,
+        int limit,
+        bool allowsIncomplete = false
+    ) =>
+        allowsIncomplete
+            ? With(nameof(FindKeys), grain, index, range, after, limit, true)
+            : With(nameof(FindKeys), grain, index, range, after, limit);
 
     /// <summary>Asks for the <see cref="IndexStatus"/> of each index of a grain type that the caller may query.</summary>
     public static GrainCall ListIndexes(string grain) => With(nameof(ListIndexes), grain);

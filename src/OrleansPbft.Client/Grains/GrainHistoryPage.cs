@@ -219,7 +219,10 @@ public enum HistoryNotes
     /// <summary>The next entry contains more changes or events of the same call.</summary>
     Continued = 8,
 
-    /// <summary>Some changes or events were omitted, because they did not fit and the call must not fail.</summary>
+    /// <summary>
+    /// Some changes or events are omitted, because they did not fit and the call must not fail, or because an upgrade has
+    /// removed their data.
+    /// </summary>
     Abridged = 16,
 
     /// <summary>The caller was revoked before this one-way call ran, so the call had none of its rights.</summary>

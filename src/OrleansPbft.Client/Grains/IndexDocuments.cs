@@ -22,7 +22,7 @@ public sealed record IndexPage
     /// <summary>The value to pass as <c>after</c> for the next page; null if this is the last one.</summary>
     public string? Next { get; internal init; }
 
-    /// <summary>See <see cref="IndexStatus.Unindexed"/>.</summary>
+    /// <summary>See <see cref="IndexStatus.Unindexed"/>. It is 0 unless the query allows an incomplete answer.</summary>
     public long Unindexed { get; internal init; }
 }
 
@@ -49,7 +49,8 @@ public sealed record IndexStatus
 
     /// <summary>
     /// The number of grains for which the indexed property cannot be computed, and which no query finds. This is
-    /// normally 0, because a call that would leave such a state fails.
+    /// normally 0, because a call or an upgrade that would leave such a state fails. Otherwise queries fail, unless they
+    /// allow an incomplete answer.
     /// </summary>
     public long Unindexed { get; internal init; }
 }

@@ -17,7 +17,10 @@ internal static class HistoryText
         (HistoryNotes.CallerRevoked, "The caller had lost its access when this ran."),
         (HistoryNotes.Deleted, "It deleted the grain."),
         (HistoryNotes.ErasedHistory, "It erased the earlier history. Its own changes are not kept."),
-        (HistoryNotes.Abridged, "Some of its changes or events were too large to keep."),
+        (
+            HistoryNotes.Abridged,
+            "Some of its changes or events were too large to keep, or an upgrade has removed them."
+        ),
         (HistoryNotes.Continued, "The next entry has more of this call."),
     ];
 

@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>
 /// The text has no metadata tokens, because those change with unrelated code. It has none of the application's names
 /// either, so a rename changes nothing: stored members are identified by stored key, and the rest by structure. Only
-/// woven assemblies are read. For all other code, <see cref="IndexFeature.FindMismatch"/> compares the values.
+/// woven assemblies are read. For all other code, <see cref="IndexCheck.FindMismatch"/> compares the values.
 /// </remarks>
 internal sealed class GetterCode
 {

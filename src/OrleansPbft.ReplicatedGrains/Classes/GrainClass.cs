@@ -157,6 +157,10 @@ internal sealed class GrainClass
 
     public bool NamesOwners => OwnersGetter is not null;
 
+    /// <summary>A digest of the code that the <see cref="OwnersGetter"/> can run.</summary>
+    public string OwnersCode =>
+        field ??= GrainMeter.Paused(() => StoredRecords.DigestOf($"{new GetterCode(this, OwnersGetter!)}"));
+
     /// <summary>True if a deleted grain leaves a history, or events or calls that its owners may read.</summary>
     public bool HasPast =>
         History is not null

@@ -57,4 +57,7 @@ internal enum SchemaKind
     Value,
     Parameter,
     Was,
+
+    /// <summary>Only a schema file has it. In the state, each index has its own <c>IndexParts</c>.</summary>
+    Index,
 }

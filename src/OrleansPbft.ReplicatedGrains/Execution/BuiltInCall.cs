@@ -56,8 +56,8 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
                     Required<string>(0),
                     Required<string>(1),
                     Required<string[]>(2),
-                    isRelayed: call.Args.Length > 3 && Argument<bool>(3),
-                    movesUser: call.Args.Length > 4 && Argument<bool>(4)
+                    isRelayed: IsSet(3),
+                    movesUser: IsSet(4)
                 )
             ),
             nameof(GrainCall.AllowUsers) when MayWrite => Write(
@@ -86,6 +86,9 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         }
     }
 
+    /// <summary>Reads a flag that callers may leave out.</summary>
+    public bool IsSet(int index) => index < call.Args.Length && Argument<bool>(index);
+
     public T Required<T>(int index) => Argument<T>(index) ?? throw Malformed(index);
 
     public OperationRejectedException Malformed(int index) =>
@@ -95,11 +98,22 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         RequireReadable(Class, data, hasKey ? Path.Key : null);
 
     public GrainClass RequireReadable(GrainClass grain, GrainData data, string? key) =>
-        transaction.Caller is not { } caller || transaction.Owners.AllowsRead(grain, data, transaction.CallerInfo, key)
+        transaction.Caller is null || transaction.Owners.AllowsRead(grain, data, transaction.CallerInfo, key)
             ? grain
-            : throw new UnauthorizedAccessException(
-                grain.DescribeRefusal(data, key, transaction.DescribeReader(caller))
-            );
+            : throw Refuse(grain, data, key);
+
+    /// <summary>Finds the parts of a key's past in which the caller may read some data of the <see cref="Class"/>.</summary>
+    public Tenure[] FindTenures(GrainData data, string? key) =>
+        transaction.Caller is null
+            ? Tenure.Always
+            : transaction.Owners.FindTenures(Class, data, transaction.CallerInfo, key);
+
+    /// <summary>Creates the refusal of a read, or throws a passing error if the caller may turn out to be an owner.</summary>
+    public UnauthorizedAccessException Refuse(GrainClass grain, GrainData data, string? key)
+    {
+        transaction.Owners.RequireComputed(grain, data, transaction.CallerInfo, key);
+        return new(grain.DescribeRefusal(data, key, transaction.DescribeReader(transaction.Caller!.Value)));
+    }
 
     private static byte[] Write<T>(T value) => ServiceJson.Encode(value);
 

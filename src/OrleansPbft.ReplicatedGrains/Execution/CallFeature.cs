@@ -14,7 +14,9 @@ internal abstract class CallFeature
     public virtual BatchFeature? ForBatches(BatchContext context) => null;
 
     /// <summary>True if <see cref="Reconcile"/> has work that must not wait for a call. It writes and caches nothing.</summary>
-    public virtual bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) => false;
+    /// <param name="format">The cluster's <see cref="ProtocolOptions.FormatVersion"/>.</param>
+    public virtual bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
+        false;
 
     /// <summary>Fits the feature's rows to the classes, before the first ordered calls of a version. No grain runs.</summary>
     /// <remarks>

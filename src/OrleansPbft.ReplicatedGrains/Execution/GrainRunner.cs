@@ -17,7 +17,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     private readonly OrderedStore _store = new();
     private readonly CallOutcome.Encoder _encoder = new();
     private readonly ArrayBufferWriter<byte> _notes = new();
-    private bool _isReconciled; // caches that Reconcile has nothing to do
+    private int? _reconciledFormat; // caches that Reconcile has nothing to do in this FormatVersion
     private bool _hasReconciled; // it has written to this snapshot
 
     /// <summary>Receives each exception with which a call from outside fails.</summary>
@@ -53,7 +53,8 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         Settings = getSettings();
         Features = GrainFeatures.ForCalls();
         // Committed rows that fit the classes go on fitting until the table is replaced. A snapshot's may be discarded.
-        _isReconciled &= !_hasReconciled && Settings.Restores == restores;
+        if (_hasReconciled || Settings.Restores != restores)
+            _reconciledFormat = null;
         _hasReconciled = false;
         Invariant.Require(_store.Restore(snapshot, Settings.MayHaveHidden), "the snapshot is a table of grains");
     }
@@ -215,15 +216,16 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     /// <summary>Fits the state to the classes, before a call can write. Returns false if it fits already.</summary>
     public bool Reconcile(RunningCall call)
     {
-        if (_isReconciled)
+        if (_reconciledFormat == call.FormatVersion)
             return false;
         var cost = State.Cost;
         foreach (var feature in Features)
             feature.Reconcile(call);
         call.WaiveCostSince(cost);
-        _isReconciled = State.Revision == call.Start.Revision; // a write may still be rolled back with the call
-        _hasReconciled |= !_isReconciled;
-        return call.HasReconciled = !_isReconciled;
+        var hasWritten = State.Revision != call.Start.Revision;
+        _reconciledFormat = hasWritten ? null : call.FormatVersion; // a write may still be rolled back with the call
+        _hasReconciled |= hasWritten;
+        return call.HasReconciled = hasWritten;
     }
 
     private static ReadOnlyMemory<byte> Execute(RunningCall call, GrainCall request, ClientId? caller) =>

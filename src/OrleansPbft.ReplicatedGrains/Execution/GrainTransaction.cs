@@ -64,6 +64,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public CallFeature[] Features => Call?.Runner.Features ?? [];
 
+    /// <summary>See <see cref="RunningCall.FormatVersion"/>. A transaction without a call has the newest.</summary>
+    public int FormatVersion => Call?.FormatVersion ?? FormatVersions.Newest;
+
     public CallBudget Budget { get; }
 
     /// <summary>The client that signed the call; null if there is none, as in a reminder.</summary>
@@ -110,7 +113,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public ClientDirectory Clients => field ??= new(State, RoleAuthority);
 
-    public OwnerStore Owners => new(State, Classes);
+    public OwnerStore Owners => new(State, Classes, FormatVersion);
 
     public MemberKeys Members { get; }
 

@@ -37,6 +37,9 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>Null for a read that is not ordered.</summary>
     public GrainOperation? Ordered { get; private set; } = ordered;
 
+    /// <summary>That of the call's batch. A read that is not ordered has the cluster's.</summary>
+    public int FormatVersion => Ordered?.Context.FormatVersion ?? runner.Options.FormatVersion;
+
     /// <summary>Is told of a transaction's outermost call before any code of the application runs.</summary>
     public ICallMonitor? Monitor => monitor;
 

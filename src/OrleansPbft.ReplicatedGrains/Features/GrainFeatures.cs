@@ -42,7 +42,10 @@ internal static class GrainFeatures
         return
         [
             .. features.Select(feature => feature.ForBatches(context)).OfType<BatchFeature>(),
-            new UpgradePoll(removals => features.Any(one => one.IsOutdated(context.State, context.Classes, removals))),
+            new UpgradePoll(
+                (removals, format) =>
+                    features.Any(one => one.IsOutdated(context.State, context.Classes, removals, format))
+            ),
         ];
     }
 

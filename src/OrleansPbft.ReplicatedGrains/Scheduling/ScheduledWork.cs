@@ -14,6 +14,7 @@ namespace OrleansPbft.ReplicatedGrains;
 [JsonDerivedType(typeof(IndexFill), IndexFill.Kind)]
 [JsonDerivedType(typeof(IndexDrop), IndexDrop.Kind)]
 [JsonDerivedType(typeof(MigrationScan), MigrationScan.Kind)]
+[JsonDerivedType(typeof(OwnerFill), OwnerFill.Kind)]
 internal abstract record ScheduledWork(string Grain, string Key, string Name, long Due)
 {
     public GrainPath Path => new(Grain, Key);

@@ -7,12 +7,12 @@ internal sealed class WorkFeature : CallFeature
 {
     public override BatchFeature ForBatches(BatchContext context) => new WorkBacklog(context.State);
 
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
         state.Get<string>(HeldWork.BuildKey) is { } build && build != HeldWork.DigestOf(classes, removals);
 
     public override void Reconcile(RunningCall call)
     {
-        if (!IsOutdated(call.State, call.Classes, call.Runner.Settings.Removals))
+        if (!IsOutdated(call.State, call.Classes, call.Runner.Settings.Removals, call.FormatVersion))
             return;
         call.State.Delete(HeldWork.BuildKey);
         new HeldWork(call.State).Wake(call.Ordered!);

@@ -72,6 +72,8 @@ internal sealed class WorkStore(ServiceState state)
     /// <summary>Returns the next work of the lanes that are not suspect if it is due; otherwise null.</summary>
     public ScheduledWork? FindDue(Instant now) => LoadIfDue(Lanes.NextRegular, now);
 
+    public bool HasReminders(string type) => state.Keys($"{ByName}{type}/").Any();
+
     /// <summary>Returns the first item in the channel of some work; null if there is none.</summary>
     public ScheduledWork? FindFirstInChannelOf(ScheduledWork work) => FindFirst(PrefixOf(work));
 

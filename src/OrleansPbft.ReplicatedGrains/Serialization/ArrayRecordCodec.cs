@@ -12,6 +12,12 @@ internal sealed class StoredAsArrayAttribute : Attribute
     /// <summary>How many of the last fields the rows of an earlier release lack. They are then null or zero.</summary>
     public int Optional { get; set; }
 
+    /// <summary>
+    /// How many of the last fields a later FormatVersion has added. Those at the end are left out while they are null, so
+    /// the rows of the earlier version keep their bytes.
+    /// </summary>
+    public int Added { get; set; }
+
     /// <summary>How many further fields the rows of an earlier release have. They are skipped.</summary>
     public int Removed { get; set; }
 }
@@ -32,16 +38,23 @@ internal sealed class ArrayRecordCodec<T>(Codecs codecs) : Codec<T>
 
     public override void WriteValue(ref ValueEncoder encoder, T value)
     {
-        var write = _members.Access.Write;
-        encoder.Pack.WriteArrayHeader(_members.Members.Length);
-        for (var index = 0; index < _members.Members.Length; index++)
+        var (write, count) = (_members.Access.Write, _members.Members.Length);
+        while (
+            count > _members.Members.Length - _form.Added && _members.Members[count - 1].Field.GetValue(value) is null
+        )
+            count--;
+        encoder.Pack.WriteArrayHeader(count);
+        for (var index = 0; index < count; index++)
             write(ref encoder, ref value, index);
     }
 
     public override T ReadValue(ref ValueDecoder decoder)
     {
         var count = decoder.Next == MessagePackType.Array ? decoder.Pack.ReadArrayHeader() : -1;
-        if (count > _members.Members.Length + _form.Removed || count < _members.Members.Length - _form.Optional)
+        if (
+            count > _members.Members.Length + _form.Removed
+            || count < _members.Members.Length - _form.Optional - _form.Added
+        )
             throw new CodecException($"must have the array {Shape}.");
         var read = _members.Access.Read;
         var value = typeof(T).IsValueType ? default! : (T)RuntimeHelpers.GetUninitializedObject(Type);

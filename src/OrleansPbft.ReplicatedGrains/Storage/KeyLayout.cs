@@ -68,8 +68,9 @@ internal sealed class KeyLayout
         };
     }
 
+    /// <param name="hasNulls">True if the parts are encoded with <see cref="OrderedKey.AfterNull"/>.</param>
     /// <exception cref="OperationRejectedException">The query does not fit the number or the types of the parts.</exception>
-    public KeyBounds Resolve(RangeQuery query, ValueReader reader)
+    public KeyBounds Resolve(RangeQuery query, ValueReader reader, bool hasNulls = false)
     {
         var next = query.Values.Length;
         var used = (query.Prefix ?? query.From ?? query.Before) is null ? next : next + 1;
@@ -82,19 +83,26 @@ internal sealed class KeyLayout
                 $"Part {next + 1} is not a string, so it has no prefix. Use a lower and an upper bound."
             );
 
-        var head = string.Concat(
-            query.Values.Select((value, index) => Encode(index, value, reader) + Parts[index].End)
-        );
+        var head = string.Concat(query.Values.Select((value, index) => EncodePart(index, value) + Parts[index].End));
         var bounds = new KeyBounds(head, To: null, query.Descending).StartingWith(head);
         if (next == 1 && Parts[0].End is "")
             bounds = bounds.Below(head + '\0'); // without a terminator, longer keys have the same prefix
         if (query.Prefix is { } prefix)
-            bounds = bounds.StartingWith(head + Encode(next, prefix, reader));
+        {
+            var start = head + EncodePart(next, prefix);
+            bounds = prefix is "" ? bounds.AtLeast(start) : bounds.StartingWith(start); // all texts, but not null
+        }
+
         if (query.From is { } from)
-            bounds = bounds.AtLeast(head + Encode(next, from, reader));
+            bounds = bounds.AtLeast(head + EncodePart(next, from));
         if (query.Before is { } before)
-            bounds = bounds.Below(head + Encode(next, before, reader));
+            bounds = bounds.Below(head + EncodePart(next, before));
         return bounds;
+
+        string EncodePart(int index, string text) =>
+            Encode(index, text, reader) is var part && hasNulls
+                ? OrderedKey.Escape(OrderedKey.AfterNull(part), Parts[index].Depth)
+                : OrderedKey.Escape(part, Parts[index].Depth);
     }
 
     private static IEnumerable<KeyPart> Split(KeyPart whole, Codecs codecs)
@@ -120,13 +128,13 @@ internal sealed class KeyLayout
             throw new OperationRejectedException($"{what} must be a string of at most {_maxChars} characters.");
 
         GrainMeter.Charge(GrainPrices.StepsPerLookup + text.Length);
-        var (_, codec, depth, _) = Parts[index];
+        var codec = Parts[index].Codec;
         var isQuoted = !codec.Type.IsPrimitive && codec.Type != typeof(decimal) && codec is not IObjectCodec;
         try
         {
             var json = isQuoted ? ServiceJson.Encode(text) : Encoding.UTF8.GetBytes(text);
             var value = (reader with { IsExact = true }).ReadAll(codec, JsonElement.Parse(json), what);
-            return OrderedKey.Escape(OrderedKey.Encode(value), depth);
+            return OrderedKey.Encode(value);
         }
         catch (OperationRejectedException) when (codec is IEnumCodec choices)
         {

@@ -49,6 +49,9 @@ internal static class OrderedKey
     public static string Escape(string part, int depth = 1) =>
         depth == 0 ? part : Escape(part.Replace("\0", "\0\u0001", StringComparison.Ordinal), depth - 1);
 
+    /// <summary>Keeps the order of encoded parts, and frees the empty text for null, which so sorts first.</summary>
+    public static string AfterNull(string part) => part is [] or ['\0', ..] ? '\0' + part : part;
+
     /// <summary>
     /// Encodes an integer. All integer types share this encoding, so that an upgrade can widen the type of a key.
     /// </summary>

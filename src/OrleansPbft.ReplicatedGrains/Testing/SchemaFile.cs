@@ -30,6 +30,21 @@ internal static class SchemaFile
             .Select(static name =>
                 $"{name} is not among the tester's grains. If its interface was renamed, give that [Alias(\"{name}\")]."
             );
+        foreach (var (grain, found) in classes.All.Zip(comparisons))
+        {
+            var earlier = recorded.Find(schema => schema.Key == grain.Name);
+            foreach (var index in grain.Indexes)
+            {
+                found.Schema.Children.Add(index.Parts.ToLine(index.Name));
+                // The code of a getter differs between configurations of the build, so the file has no digest of it.
+                if (
+                    earlier?.Find(SchemaKind.Index, index.Name) is { } line
+                    && IndexParts.Parse(line).FindConflict(index, hasOtherCode: false) is { } conflict
+                )
+                    found.Conflicts.Add(conflict);
+            }
+        }
+
         var problems =
             List("An upgrade would be refused:", comparisons.SelectMany(static found => found.Conflicts))
             + List(

@@ -71,7 +71,7 @@ internal sealed class TestReplica : IGrainServiceObserver
 
     public OutboxStore Outbox => new(_service.Values);
 
-    /// <summary>The sequence number of the newest event, waiting work or request, whose positions must not be used again.</summary>
+    /// <summary>The sequence number of the newest event, work, request, grain, entry or erasure, whose positions must not be used again.</summary>
     public static long LastSequenceIn(StateTable table)
     {
         var store = new OrderedStore();
@@ -82,6 +82,20 @@ internal sealed class TestReplica : IGrainServiceObserver
             .Select(log => new EventLog(values, log).Latest.Sequence.Value)
             .Concat(new WorkStore(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
             .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
+            .Concat(
+                values
+                    .Range<StoredOwners>(OwnerStore.Prefix)
+                    .Select(static row => row.Value?.Since?.Position.Sequence.Value ?? 0)
+            )
+            .Concat(
+                from path in values.Keys(GrainMetadata.Prefix).Select(GrainPath.Parse).OfType<GrainPath>()
+                select new ErasureMark(values, path).Position?.Sequence.Value ?? 0
+            )
+            .Concat(
+                from row in values.RangeBytes(HistoryStore.Prefix)
+                where !HistoryStore.IsHeader(row.Key)
+                select values.Decode<StoredEntry>(row.Bytes).Sequence
+            )
             .DefaultIfEmpty()
             .Max();
     }

@@ -31,12 +31,18 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
 
     public GrainClasses Classes => classes;
 
+    /// <summary>The version of the new cluster.</summary>
+    public int FormatVersion => options.FormatVersion;
+
     public ServiceState State { get; } = new(store);
 
     /// <summary>After the first pass, a position that precedes all batches, and that no import of other lines has.</summary>
     public EventPosition Start => new(default, 1, GrainOperation.FirstIndexOf(_checksum));
 
     public long LeftOut { get; set; }
+
+    /// <summary>What <see cref="EndChecking"/> returns.</summary>
+    public List<string> Notes { get; } = [];
 
     public RoleAuthorityList RoleAuthority { get; init; } = [];
 
@@ -173,8 +179,19 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
             Rewrite(key, name, current);
     }
 
-    /// <summary>Completes the state after the second pass.</summary>
-    public void EndChecking() => Array.ForEach(_features, feature => feature.EndChecking(this));
+    /// <inheritdoc/>
+    public string[] EndChecking()
+    {
+        // Only an export has a schema. There, a class without reminders has had none.
+        Notes.AddRange(
+            from grain in classes.All
+            where grain.Type.IsAssignableTo(typeof(IRemindable)) && !State.Contains(grain.SchemaKey)
+            where State.Keys($"{grain.Name}/").Any() && !new WorkStore(State).HasReminders(grain.Name)
+            select $"No grain of {grain.Name} has a reminder, although its class takes reminders. If they need one, set it in a [Migration]."
+        );
+        Array.ForEach(_features, feature => feature.EndChecking(this));
+        return [.. Notes];
+    }
 
     /// <summary>Reads a record of this library. People write such lines, so it is strict JSON, without a null for a name.</summary>
     public static T Read<T>(ReadOnlyMemory<byte> value) =>

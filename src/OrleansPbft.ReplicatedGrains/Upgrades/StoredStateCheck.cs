@@ -37,6 +37,9 @@ internal sealed class StoredStateCheck(
 
     public GrainTransaction Transaction => transaction;
 
+    /// <summary>The cluster's version, which selects the checks.</summary>
+    public int FormatVersion => options?.FormatVersion ?? FormatVersions.Newest;
+
     /// <inheritdoc cref="ValueReader.CheckEnum"/>
     public Action<Type, string>? CheckEnum { get; set; }
 

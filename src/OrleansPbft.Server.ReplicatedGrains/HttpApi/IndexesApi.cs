@@ -41,12 +41,15 @@ internal static class IndexesApi
         [AsParameters] RangeParameters range,
         [Description("The 'next' of the previous page.")] string? after,
         int limit = 100,
-        [Description("True to ask only this silo's replica. Only the operator may, without a user.")] bool local = false
+        [Description("True to ask only this silo's replica. Only the operator may, without a user.")]
+            bool local = false,
+        [Description("True to accept an answer without the grains that could not be indexed.")]
+            bool allowIncomplete = false
     )
     {
         if (local && !caller.IsOperator)
             throw new BadHttpRequestException("local is only for the operator, without a user. Leave it out.");
-        var query = GrainCall.FindKeys(grain, index, range.ToQuery(), after, limit);
+        var query = GrainCall.FindKeys(grain, index, range.ToQuery(), after, limit, allowIncomplete);
         return local ? caller.ReadAsync(query) : caller.AskReplicasAsync(query);
     }
 }

@@ -94,7 +94,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
         Removals = _grains?.FindRemovals() ?? [];
         if (Removals is not [] && !AllowsRemovals)
             throw new InvalidDataException(Removal.Refuse(Removals, "If that is intended, pass --allow-removal."));
-        _grains?.EndChecking();
+        var notes = _grains?.EndChecking() ?? [];
         var inheritance = InheritKeys();
         var (saved, options) = (Save(), empty.Options);
         if (saved.Header.Bytes >= options.MaxStateBytes)
@@ -118,6 +118,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                     )
                     .Order(StringComparer.Ordinal),
                 .. inheritance,
+                .. notes,
                 .. missing.Select(static member => $"{member} It is set to its default."),
                 .. Removals.Select(static removal => $"The removal {removal}"),
                 .. skipped == 0

@@ -96,7 +96,7 @@ internal sealed class KeyValueStore : IStateMachine, ICountedService, ILedgerAcc
     }
 
     // Every client that the cluster serves may read every key.
-    bool ILedgerAccess.MayRead(ClientId reader, ReadOnlySpan<byte> operation) => true;
+    bool ILedgerAccess.MayRead(ClientId reader, RecordedCall call) => true;
 
     private void Run(ReadOnlySpan<byte> operation, IBufferWriter<byte> result, bool mayWrite)
     {

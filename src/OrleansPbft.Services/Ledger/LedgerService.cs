@@ -317,7 +317,7 @@ internal sealed class LedgerService(
     {
         Require(offset >= 0, "offset-negative");
         var (leaf, body) = (_store.ReadLeaf(index), _store.ReadBody(index));
-        var isShown = body.Length == 0 || reader is not { } client || MayRead(client, leaf, body);
+        var isShown = body.Length == 0 || reader is not { } client || MayRead(client, index, leaf, body);
         var rest = body.AsSpan(isShown ? Math.Min(offset, body.Length) : body.Length);
         var length = Math.Min(rest.Length, Math.Max(1, RoomIn(result) - EntryPart.HeadBytes));
         var writer = new WireWriter(result.GetSpan(EntryPart.HeadBytes + length));
@@ -327,13 +327,16 @@ internal sealed class LedgerService(
         result.Advance(writer.Position);
     }
 
-    private bool MayRead(ClientId client, byte[] leaf, byte[] body)
+    private bool MayRead(ClientId client, long index, byte[] leaf, byte[] body)
     {
         var reader = new WireReader(leaf);
-        if (LedgerLeaf.Read(ref reader).Client == client)
-            return true;
+        var (sequence, time, caller, _) = LedgerLeaf.Read(ref reader);
         var call = LedgerBody.Read(body);
-        return IsErasure(call) || SourceAt(IndexOfService(call.Service))?.MayRead(client, call.Operation.Span) == true;
+        if (SourceAt(IndexOfService(call.Service)) is not { } source)
+            return caller == client || IsErasure(call);
+        // Without grains, the result of this read is stored, and must not depend on a further row's steps.
+        var position = _hasGrains ? _store.ReadPosition(index) : 0;
+        return source.MayRead(client, new(call.Operation, caller, sequence, position, time));
     }
 
     private HistoryPage Find(ReadHistory history)

@@ -194,6 +194,9 @@ internal sealed class LedgerStore : MerkleLog
         return null;
     }
 
+    /// <summary>Reads the <see cref="OperationContext.Position"/> of a retained entry.</summary>
+    public int ReadPosition(long index) => (int)Positions.ReadInt64(index * sizeof(long));
+
     /// <summary>Reads the body of a retained entry; empty if it was erased or dropped.</summary>
     public byte[] ReadBody(long index)
     {

@@ -41,7 +41,12 @@ public sealed class FrozenHarbourTests : IDisposable
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainFeatures.KindOf);
 
-        Assert.Empty(GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix));
+        Assert.Empty(
+            GrainFeatures
+                .Rows.Where(static kind => kind.FormatVersion == 1)
+                .Except(recorded)
+                .Select(static kind => kind!.Prefix)
+        );
     }
 
     [Fact]
@@ -85,6 +90,46 @@ public sealed class FrozenHarbourTests : IDisposable
         var history = await grains.GetHistoryAsync<IVessel>("anna", new() { OldestFirst = true, Limit = 4 }, ending);
         Assert.Equal(["Register", "Sell", "Sell", "Sell"], history.Entries.Select(static entry => entry.Method));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetStateAsync<IVessel>("wreck", ending));
+    }
+
+    /// <summary>Edition 2 has taken the broker off the owners of a berth, and rc.4 has not listed a berth without a vessel.</summary>
+    [Theory, MemberData(nameof(Releases))]
+    public async Task The_last_state_gets_its_owners_and_indexes_again(string release)
+    {
+        var ending = TestContext.Current.CancellationToken;
+        var export = Path.Combine(release, "export.jsonl");
+        var grains = new ReplicatedGrainTester(Grains) { Client = FindClient(export, "clerk@port") };
+        grains.Import(Replay(Grains, release, "member.tar.gz", "journal").Export);
+        var tenant = ValueRange.Of("ada@port").AllowIncomplete();
+        if (release.EndsWith("rc.4", StringComparison.Ordinal))
+        {
+            Assert.Equal(
+                ["ada@port", "signer@port"],
+                grains.Values.Get<StoredOwners>("~owners/Berth/1/south")!.Current
+            );
+            await Assert.ThrowsAsync<PbftIndexNotReadyException>(() =>
+                grains.FindKeysAsync(IBerth.ByUse, tenant, cancellationToken: ending)
+            );
+            await Assert.ThrowsAsync<PbftIndexNotReadyException>(() => ReadAsync("signer@port"));
+        }
+
+        // The recording has work that fails, which RunScheduledWork would report.
+        while (grains.Run(Client.GrainCall.Remind, isReadOnly: false).GetBoolean())
+            Assert.InRange(new WorkStore(grains.Values).All.Count(), 0, 100);
+
+        Assert.NotNull(await ReadAsync("ada@port"));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() => ReadAsync("signer@port"));
+        grains.Client = FindClient(export, "clerk@port");
+        Assert.Equal(
+            ["south", "north"],
+            (await grains.FindKeysAsync(IBerth.ByUse, ValueRange.Of("ada@port"), cancellationToken: ending)).Keys
+        );
+
+        Task<JsonElement?> ReadAsync(string name)
+        {
+            grains.Client = FindClient(export, name);
+            return grains.GetStateAsync<IBerth>("south", ending);
+        }
     }
 
     [Theory, MemberData(nameof(Releases))]

@@ -27,7 +27,11 @@ internal sealed class FrozenReplay
         var store = new OrderedStore();
         store.Restore(state.OpenTables()[1]);
         RowKeys.UnionWith(new ServiceState(store).Keys("~").Select(static key => $"~{key}"));
+        Export = TestReplica.Export(store.State);
     }
+
+    /// <summary>All rows of the grains in the last state.</summary>
+    public string Export { get; }
 
     /// <summary>Each grain call of the journal, with the steps that it takes in this build.</summary>
     public List<(string Call, int Steps)> Steps { get; } = [];

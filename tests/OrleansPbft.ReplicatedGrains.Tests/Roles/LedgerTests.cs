@@ -228,9 +228,11 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         }
 
         var oldest = (await HistoryAsync(own, "Deed", "mill"))[^1];
+        var caller = cluster.Silos[0].ServiceProvider.GetRequiredService<IPbftClient>();
+        Assert.Null(oldest.Call); // this key may read the history, but not the state
         Assert.Equal(
             """Deed["mill"].Assign(owner: "through orleans")""",
-            (await own.GetReceiptAsync(oldest.Index, Cancelled)).Verify(own.Cluster).Entry.Call!.OperationText
+            (await caller.GetReceiptAsync(oldest.Index, Cancelled)).Verify(own.Cluster).Entry.Call!.OperationText
         );
     }
 
@@ -258,7 +260,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
                 "Note(text: \"a collection\")",
                 "Assign(owner: \"ann\")",
             ],
-            (await HistoryAsync(fixture.Bob, "Deed", Key)).Select(static entry =>
+            (await HistoryAsync(fixture.Auditor, "Deed", Key)).Select(static entry =>
                 entry.Call!.OperationText[$"Deed[\"{Key}\"].".Length..]
             )
         );
@@ -537,7 +539,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         public Task ReceiveReminder(string reminderName, TickStatus status) => Assign("nobody");
     }
 
-    [KeepHistory, AllowRead(GrainData.History, Roles = "auditor")]
+    [KeepHistory, AllowRead(GrainData.History | GrainData.State, Roles = "auditor")]
     public sealed class Notary : ReplicatedGrain, INotary
     {
         [Id(0)]

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Collections.Immutable;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
@@ -151,9 +152,13 @@ internal sealed class ExecutedGrains
     public void RestartFirst() => Assert.True(Service.Restore(Service.State));
 
     /// <summary>Makes a replica with other classes, which begins with this one's table of the grains.</summary>
-    public ExecutedGrains UpgradeTo(string[] removals, params Type[] grains)
+    public ExecutedGrains UpgradeTo(string[] removals, params Type[] grains) =>
+        UpgradeTo(State.Options, removals, grains);
+
+    /// <summary>Like the other overload, with other options, such as a raised FormatVersion.</summary>
+    public ExecutedGrains UpgradeTo(ProtocolOptions options, string[] removals, params Type[] grains)
     {
-        var next = new ExecutedGrains(replicas: 1, State.Options, new ServiceCollection(), grains) { Now = Now };
+        var next = new ExecutedGrains(replicas: 1, options, new ServiceCollection(), grains) { Now = Now };
         next.Service.Removals = new(removals);
         Assert.True(next.State.Restore(State.TakeSnapshot()));
         (next._sessionStart, next._numbers) = (_sessionStart, new(_numbers));
@@ -165,6 +170,15 @@ internal sealed class ExecutedGrains
     {
         _sessionStart = Now = Now.Plus(time);
         _numbers.Clear();
+    }
+
+    /// <summary>True if a client that asks for the ledger entry of a call gets that call and its result.</summary>
+    public bool IsInLedgerFor(ClientId reader, OperationResult call)
+    {
+        var (command, answer) = (new ReadEntry(call.LedgerIndex!.Value, 0).Encode(), new ArrayBufferWriter<byte>());
+        Ledger.BeginRequest();
+        Ledger.Query(command, reader, answer);
+        return answer.WrittenCount > EntryPart.HeadBytes;
     }
 
     private ImmutableArray<OperationResult> ResultsOf(Core.Request request)
@@ -179,6 +193,7 @@ internal sealed class ExecutedGrains
     {
         var service = new ReplicatedGrainService(classes, Clock)
         {
+            Options = options,
             RoleAuthority = [Authority],
             Members = new(["member"], []),
         };

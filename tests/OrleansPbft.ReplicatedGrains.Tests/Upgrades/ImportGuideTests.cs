@@ -113,7 +113,9 @@ public sealed class ImportGuideTests : IDisposable
 
         Assert.Contains("--allow-defaults", refusal.Message);
         Assert.Equal(missing, refusal.Message.Split('\n')[1..]);
-        Assert.Equal(missing.Select(static member => $"{member} It is set to its default."), report[1..]);
+        Assert.Equal(missing.Select(static member => $"{member} It is set to its default."), report[3..]);
+        Assert.StartsWith("The replicas compute the owners of 2 grains of Passbook", report[2]);
+        Assert.StartsWith("No grain of Passbook has a reminder", report[1]);
     }
 
     private static async Task<ReplicatedGrainTester> LoadAsync(string key, bool isForImport = false)

@@ -118,7 +118,10 @@ public sealed class RemovalTests
         without.Import(old.Export(), removed.Name);
         without.RunScheduledWork();
 
-        Assert.DoesNotContain("Badge", without.Export());
+        Assert.Contains(
+            RemovalTimes.Key,
+            Assert.Single(without.Export().Split('\n'), static line => line.Contains("Badge"))
+        );
         Assert.Equal([], Preview(without, typeof(Daily.Badge), removed.Name).Losses);
     }
 

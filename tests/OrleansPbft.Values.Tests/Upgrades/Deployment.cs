@@ -126,7 +126,9 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
 
         async Task CompareAsync(string name, ValueRange range, IEnumerable<(long Value, string Key)> expected)
         {
-            var page = await Client.FindAsync(Tester, index.Name, range);
+            if (leftOut is not [])
+                await Assert.ThrowsAsync<PbftIndexNotReadyException>(() => Client.FindAsync(Tester, index.Name, range));
+            var page = await Client.FindAsync(Tester, index.Name, leftOut is [] ? range : range.AllowIncomplete());
             Compare(
                 $"The index {name}",
                 [.. expected.Select(static entry => entry.Key), $"without {leftOut.Length}"],
@@ -144,7 +146,7 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
     private bool MayHavePagesLeft(string key) =>
         !IsSettled && model.Grains.ContainsKey(key) && Version.Migrations.Exists(static migration => migration.IsPaged);
 
-    /// <summary>Each unique value must be in the entry of the call that wrote it, and in no other caller's.</summary>
+    /// <summary>Each unique value must be in the entry of the call that wrote it, and in no other caller's, until its member is removed.</summary>
     private async Task CompareHistoryAsync(string key)
     {
         var page = await Client.GetHistoryAsync(Tester, key);
@@ -157,12 +159,18 @@ internal sealed partial class Deployment(UpgradeModel model, Assembly assembly, 
             from change in entry.Changes!
             select $"{change.Name}={change.Value}@{entry.Time:s}"
         );
+        var kept = model.History.FindAll(call => call.Key == key && Version.Find(call.Member.Id) is not null);
+        // The value of a renamed member shows only if the member has kept its name in JSON.
+        var optional = kept.FindAll(call =>
+            call.PrecedesRemoval && Version.Find(call.Member.Id)!.Name != call.Member.Name
+        );
         Compare(
             $"The history of {key}",
-            model.History.Where(call => call.Key == key).Select(static call => $"{call.Value}@{call.Time:s}"),
+            kept.Except(optional).Select(static call => $"{call.Value}@{call.Time:s}"),
             from entry in ofCallers
             from change in entry.Changes!
             from value in UniqueValue().Matches($"{change.Value}")
+            where !optional.Exists(call => $"{call.Value}" == value.Value)
             select $"{value}@{entry.Time:s}"
         );
     }

@@ -4,8 +4,11 @@ namespace OrleansPbft.Values.Tests.Upgrades;
 
 /// <summary>A call that a history must show: it has written a value that no other call writes.</summary>
 /// <param name="Days">The retention at the time of the call.</param>
-internal sealed record RecordedCall(string Key, DateTimeOffset Time, long Value, int Days)
+internal sealed record RecordedCall(string Key, DateTimeOffset Time, Member Member, long Value, int Days)
 {
+    /// <summary>True if a later upgrade has removed any member. The history then shows only the names that the class has.</summary>
+    public bool PrecedesRemoval { get; init; }
+
     /// <summary>Entries expire at the first full hour after their days.</summary>
     public bool HasExpired(int days, DateTimeOffset now) =>
         days > 0 && now >= new DateTimeOffset(Time.Date, Time.Offset).AddHours(Time.Hour + 1).AddDays(days);
@@ -50,10 +53,10 @@ internal sealed class UpgradeModel(AppVersion version)
         }
     }
 
-    public void Record(string key, DateTimeOffset time, long value)
+    public void Record(string key, DateTimeOffset time, Member member, long value)
     {
         if (version.HistoryDays is { } days)
-            History.Add(new(key, time, value, days));
+            History.Add(new(key, time, member, value, days));
     }
 
     public void Visit(string key, DateTimeOffset time)
@@ -76,7 +79,14 @@ internal sealed class UpgradeModel(AppVersion version)
     /// <summary>Makes the model of the next version, and leaves this one as it is.</summary>
     public UpgradeModel UpgradeTo(AppVersion next)
     {
-        var upgraded = new UpgradeModel(next) { History = [.. History], IdleCalls = [.. IdleCalls] };
+        var removes = next
+            .Retired.ExceptBy(version.Retired.Select(static member => member.Id), static member => member.Id)
+            .Any();
+        var upgraded = new UpgradeModel(next)
+        {
+            History = History.ConvertAll(call => removes ? call with { PrecedesRemoval = true } : call),
+            IdleCalls = [.. IdleCalls],
+        };
         foreach (var (key, grain) in Grains)
         {
             upgraded.Grains[key] = Convert(grain, next);

@@ -188,7 +188,7 @@ internal sealed class UpgradeRun(AppVersion[] versions, Assembly assembly, ISet<
     {
         Model.Write(key, member, value);
         if (value >= Deployment.FirstUniqueValue)
-            Model.Record(key, Current.Tester.Time, value);
+            Model.Record(key, Current.Tester.Time, member, value);
     }
 
     private void NoteUpgrade(AppVersion next)

@@ -88,6 +88,9 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
                 : IsBlocked(piece.Receiver) ? "its grain's migration"
                 : cluster.Version.IsBroken && piece.Text.EndsWith(".call", StringComparison.Ordinal)
                     ? "another grain's migration"
+                : cluster.Version is { IsBroken: true, Index: > 0 }
+                && piece.Text.EndsWith(".query", StringComparison.Ordinal)
+                    ? "a grain that its index lacks"
                 : !IsReadable(piece) && !(IsGivenUp(piece) && Checked.Contains(piece)) ? "its method"
                 : FindEarlier(piece) is not null ? "earlier work"
                 : null;

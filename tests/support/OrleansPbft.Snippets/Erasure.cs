@@ -26,7 +26,7 @@ public sealed class Person : ReplicatedGrain, IPerson
     public Task Forget()
     {
         DeleteGrain(); // fields, states, collections, a journaled grain's log, index entries and reminders
-        EraseHistory(); // history and events; also works without [KeepHistory]
+        EraseHistory(); // history, events and stream items; also works without [KeepHistory]
         return Task.CompletedTask;
     }
 }

@@ -14,12 +14,26 @@ internal static class Verification
     {
         await VerifyWorkAsync(callers, isWorkHeld);
         await VerifyHistoriesAsync(callers);
-        await VerifyRightsAsync(callers);
+        await AfterFillsAsync(() => VerifyRightsAsync(callers));
         if (!isWorkHeld)
-            await VerifyQueriesAsync(callers);
+            await AfterFillsAsync(() => VerifyQueriesAsync(callers));
         await VerifyReceiptsAsync(callers);
         await Load.VerifyAllAsync(callers);
     }
+
+    /// <summary>Repeats reads while owners or indexes are being computed, as after raising FormatVersion.</summary>
+    private static Task AfterFillsAsync(Func<Task> verify) => Expect.EventuallyAsync("The fills", "done", async () =>
+        {
+            try
+            {
+                await verify();
+                return "done";
+            }
+            catch (PbftIndexNotReadyException filling)
+            {
+                return filling.Message;
+            }
+        });
 
     private static async Task VerifyWorkAsync(Callers callers, bool isWorkHeld)
     {
@@ -101,6 +115,10 @@ internal static class Verification
         await Expect.ThrowsAsync<UnauthorizedAccessException>("A former owner's read", () =>
             ada.GetStateAsync<IVessel>(Story.Late)
         );
+        await Expect.ThrowsAsync<UnauthorizedAccessException>(
+            "A broker's read, whom edition 2 has taken off the owners",
+            () => callers.CreateSigner().GetStateAsync<IBerth>("south")
+        );
         var former = await callers.ConnectAsync("former");
         await Expect.ThrowsAsync<UnauthorizedAccessException>("A former clerk's call", () =>
             former.GetGrain<IOffice>(Office.Name).SetRate("EUR", 0)
@@ -112,6 +130,11 @@ internal static class Verification
     {
         Expect.Equal("Ada's vessels", "anna stuck", await FindAsync(IVessel.ByOwner, ValueRange.Of(NameOf("ada"))));
         Expect.Equal("Anna's berth", "north", await FindAsync(IBerth.ByUse, ValueRange.Of((NameOf("ada"), "anna"))));
+        Expect.Equal(
+            "Ada's berths, one without a vessel",
+            "south north",
+            await FindAsync(IBerth.ByUse, ValueRange.Of(NameOf("ada")))
+        );
         Expect.Equal(
             "The broker's berths",
             "north south",

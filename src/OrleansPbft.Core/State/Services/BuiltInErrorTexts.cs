@@ -42,6 +42,7 @@ internal static class BuiltInErrorTexts
         not-role-authority: Only the role authority ({0}) may erase bodies, and the client {1} is not it.
         entry-permanent: This entry is about names, roles, listed keys, the configuration or scheduled work, so it cannot be erased.
         entry-of-other-domain: The authority of {0} may erase only the calls of its own organisation, and this is not one.
+        owners-pending: The owners of the grains of {0} are being computed, so it is not known yet who may read this entry. Try again later.
 
         operation-null: The operation is null.
         json-malformed: The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first.

@@ -49,11 +49,23 @@ internal interface ILedger
     );
 }
 
+/// <summary>An operation that the ledger has recorded.</summary>
+/// <param name="Client">The client that has sent it.</param>
+/// <param name="Position">See <see cref="OperationContext.Position"/>.</param>
+internal readonly record struct RecordedCall(
+    ReadOnlyMemory<byte> Operation,
+    ClientId Client,
+    SequenceNumber Sequence,
+    int Position,
+    Instant Time
+);
+
 /// <summary>A service that tells the ledger who may read its operations.</summary>
 internal interface ILedgerAccess
 {
-    /// <summary>Returns true if <paramref name="reader"/> may read another client's operation and its result.</summary>
-    bool MayRead(ClientId reader, ReadOnlySpan<byte> operation);
+    /// <summary>Returns true if <paramref name="reader"/> may read an operation and its result. It may be the reader's own.</summary>
+    /// <exception cref="OperationRejectedException">That cannot be decided yet.</exception>
+    bool MayRead(ClientId reader, RecordedCall call);
 
     /// <summary>
     /// Returns true if the application knows the client by name. Only the clients that the configuration allows to

@@ -82,17 +82,34 @@ internal sealed class EventFeature : CallFeature
             : null;
 
     /// <summary>Answers a subscriber that may read the events of this key, or of all keys if it is null.</summary>
-    public static byte[] Answer(BuiltInCall call, string name, string? key, Func<EventPage, EventPage>? restrict = null)
+    /// <param name="tenures">The parts of the key's past that the subscriber may read; null for all.</param>
+    public static byte[] Answer(
+        BuiltInCall call,
+        string name,
+        string? key,
+        Func<EventPage, EventPage>? restrict = null,
+        Tenure[]? tenures = null
+    )
     {
-        var log = new EventLog(call.Transaction.State, name);
+        var transaction = call.Transaction;
+        var log = new EventLog(transaction.State, name);
         if (call.Name == nameof(GrainCall.ReadEvents))
         {
             var page = log.Read(
                 key,
                 call.Argument<EventPosition?>(2),
-                call.Transaction.Call!.Runner.Options.MaxResultDataBytes,
+                transaction.Call!.Runner.Options.MaxResultDataBytes,
                 published =>
-                    published.FindRetirement(call.Transaction.Classes.Find(published.Publisher ?? name)) is not null
+                    tenures?.Any(tenure => tenure.Includes(published.Position)) == false
+                    || (
+                        published.FindSender() is { } sender
+                        && published.Position < new ErasureMark(transaction.State, sender).Position
+                    )
+                        ? null
+                        : published.WithoutRetired(
+                            transaction.Classes.Find(published.Publisher ?? name),
+                            transaction.FormatVersion
+                        )
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
         }
@@ -110,7 +127,25 @@ internal sealed class EventFeature : CallFeature
         if (SourceOf(call) is not var (_, key))
             return null;
         key = key is null ? null : call.Class.Interface.Normalize(key);
-        return Answer(call, call.RequireReadable(call.Class, GrainData.Events, key).Name, key);
+        var tenures = call.FindTenures(GrainData.Events, key);
+        if (Array.Exists(tenures, static tenure => tenure.Until is null))
+            return Answer(call, call.Class.Name, key, tenures: tenures);
+        if (tenures is [] || call.Name != nameof(GrainCall.ReadEvents))
+            throw call.Refuse(call.Class, GrainData.Events, key);
+
+        // The owner of a deleted grain gets that grain's events, and then the refusal. It learns nothing of a later grain.
+        return Answer(
+            call,
+            call.Class.Name,
+            key,
+            page =>
+                page.Events is [.., var last] ? new(page.Events, last.Position, HasMore: true, IsExpired: false)
+                : (page.HasMore || page.IsExpired)
+                && Array.Exists(tenures, tenure => page.Position < tenure.Until?.Position)
+                    ? page
+                : throw call.Refuse(call.Class, GrainData.Events, key),
+            tenures
+        );
     }
 
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>

@@ -197,12 +197,14 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <param name="key">The key whose events are read; null for all keys.</param>
     /// <param name="after">The subscriber's position; null for the oldest event that is kept.</param>
     /// <param name="maxResultBytes">The limit of the page as JSON. Only a page of one event may exceed it.</param>
-    /// <param name="isSkipped">Selects events to leave out. They count as read, so a page may be empty and have more.</param>
+    /// <param name="show">
+    /// Gives an event as the reader may see it, or null to leave it out. It counts as read, so a page may be empty and have more.
+    /// </param>
     public EventPage Read(
         string? key,
         EventPosition? after,
         int maxResultBytes = int.MaxValue,
-        Func<StoredEvent, bool>? isSkipped = null
+        Func<StoredEvent, StoredEvent?>? show = null
     )
     {
         if (after is { } position && FindRefusal(key, position) is { } refusal)
@@ -216,12 +218,13 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         foreach (var published in AsVisible(key is null ? After(after ?? default) : After(key, after ?? default)))
         {
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            var document = published.ToDocument();
+            var shown = show is null ? published : show(published);
+            var document = (shown ?? published).ToDocument();
             room -= document.GetMaxJsonBytes();
             if (count > 0 && (room < 0 || count == MaxPageEvents))
                 return new(events, last, HasMore: true, IsExpired: false);
             (count, last) = (count + 1, published.Position);
-            if (isSkipped?.Invoke(published) != true)
+            if (shown is not null)
                 events.Add(document);
         }
 

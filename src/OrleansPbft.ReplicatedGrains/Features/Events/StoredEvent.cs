@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>An entry of an <see cref="EventLog"/>.</summary>
 /// <inheritdoc cref="GrainEventDocument" path="/param"/>
 /// <param name="Time">The agreed time, in microseconds.</param>
-[StoredAsArray]
+[StoredAsArray(Added = 1)]
 internal sealed record StoredEvent(
     EventPosition Position,
     long Time,
@@ -33,6 +33,33 @@ internal sealed record StoredEvent(
 
     /// <summary>Counts the events that <see cref="Previous"/> links, from 1. It is 0 in a log that is not read by key.</summary>
     public long Number { get; init; }
+
+    /// <summary>The grain that has sent a stream item or called an observer. See <see cref="FindSender"/>.</summary>
+    public string? Sender { get; init; }
+
+    /// <summary>
+    /// Finds the grain whose erasure hides a stream item or the call of an observer. An item without a <see cref="Sender"/>
+    /// counts for the grain that has its stream's key. That saves bytes, and is the best guess for FormatVersion 1.
+    /// </summary>
+    public GrainPath? FindSender() =>
+        Sender is not null ? GrainPath.Parse(Sender)
+        : Publisher is null ? null
+        : new GrainPath(Publisher, Key);
+
+    /// <summary>Returns the event without what its publisher has retired; null if that is the whole class of the event.</summary>
+    /// <param name="format">The FormatVersion. In version 1, replicas of the earlier release serve retired members.</param>
+    public StoredEvent? WithoutRetired(GrainClass? publisher, int format) =>
+        FindRetirement(publisher) is not null ? null
+        : format > 1
+        && publisher is not null
+        && FindType(publisher.KnownTypes) is { } type
+        && publisher.Codecs.Of(type) is var codec
+        && MemberFilter.HasRetired(codec)
+            ? this with
+            {
+                Data = MemberFilter.OfRetired.Apply(codec, Data),
+            }
+        : this;
 
     /// <summary>Returns null if the class is gone, or is anonymous.</summary>
     public Type? FindType(KnownTypes known) => Class is null ? known.Find(Name, Namespace) : known.Find(Class);

@@ -77,6 +77,8 @@ internal sealed class HistoryFeature : CallFeature
         transaction.Ordered.Effects |= OperationEffects.Scheduled;
         var hadEntries = new HistoryStore(transaction.State, grain.Path).Erase();
         new EventLog(transaction.State, grain.Path.Name).Erase(grain.Path.Key);
+        if (transaction.FormatVersion > 1)
+            new ErasureMark(transaction.State, grain.Path).Set(transaction.Ordered);
         grain.HasErasedHistory = true;
         grain.GetComponent<HistoryRecorder>()?.OnErased(hadEntries);
     }
@@ -92,7 +94,7 @@ internal sealed class HistoryFeature : CallFeature
             GrainMeter.Charge(bytes);
     }
 
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
         HistoryStore
             .ReadClasses(state)
             .Any(stored =>
@@ -198,34 +200,51 @@ internal sealed class HistoryFeature : CallFeature
     /// <summary>Reads a page, with the parts that the caller may see.</summary>
     private GrainHistoryPage Read(BuiltInCall call)
     {
-        var grain = call.RequireReadable(GrainData.History, hasKey: true);
-        var (transaction, path, query) = (call.Transaction, call.Path, call.Required<HistoryQuery>(2));
-        var parts = query.Parts ?? HistoryParts.All;
-        foreach (var (part, right) in Rights)
+        var (transaction, grain, path) = (call.Transaction, call.Class, call.Path);
+        var readable = call.FindTenures(GrainData.History, path.Key);
+        if (readable is [])
+            throw call.Refuse(grain, GrainData.History, path.Key);
+        var query = call.Required<HistoryQuery>(2);
+        if (query.Number is > 0 and var wanted && !Array.Exists(readable, tenure => tenure.Includes(wanted)))
+            throw call.Refuse(grain, GrainData.History, path.Key);
+        var rights = Rights
+            .Where(one => (query.Parts ?? HistoryParts.All).HasFlag(one.Part))
+            .Select(one => (one.Part, one.Right, Tenures: call.FindTenures(one.Right, path.Key)))
+            .ToArray();
+        foreach (var (_, right, _) in rights.Where(static one => one.Tenures is []))
         {
             if (
-                parts.HasFlag(part)
-                && transaction.Caller is { } caller
-                && !transaction.Owners.AllowsRead(grain, right, transaction.CallerInfo, path.Key, isInHistory: true)
+                query.Parts is not null
+                || transaction.Owners.AwaitsFill(grain, right, transaction.CallerInfo, path.Key)
             )
-                parts &= query.Parts is null
-                    ? ~part
-                    : throw new UnauthorizedAccessException(
-                        grain.DescribeRefusal(right, path.Key, transaction.DescribeReader(caller))
-                    );
+                throw call.Refuse(grain, right, path.Key);
         }
 
         var store = new HistoryStore(transaction.State, path);
         var header = store.Header;
         if (header.Last == 0 && grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
-        return store.Read(query with { Parts = parts }) with
+        var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.FormatVersion);
+        return store.Read(query, readable, Show) with
         {
-            Query = query,
             EndsWithGap =
                 header.Last == 0
                     ? transaction.State.Contains(path.ToString())
                     : header.Period != PeriodOf(transaction, grain),
         };
+
+        HistoryEntry Show(StoredEntry entry, long number)
+        {
+            var parts = HistoryParts.None;
+            foreach (var (part, right, tenures) in rights)
+            {
+                if (Array.Exists(tenures, tenure => tenure.Includes(number)))
+                    parts |= part;
+                else if (query.Parts is not null)
+                    throw call.Refuse(grain, right, path.Key);
+            }
+
+            return (parts == HistoryParts.None ? entry : redactor.Apply(entry)).ToDocument(number, parts);
+        }
     }
 }

@@ -46,6 +46,9 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     /// <summary>True for the key of an entry of any history.</summary>
     public static bool IsEntry(string key) => key.StartsWith(Prefix, StringComparison.Ordinal);
 
+    /// <summary>True for the line of an export that may have a header. In 1.0.0-rc.3, it was a row before the entries.</summary>
+    public static bool IsHeader(string key) => !IsEntry(key) || key.EndsWith('/');
+
     /// <summary>Returns the subject of an entry's key, or of the key of a header in an export.</summary>
     public static GrainPath SubjectOf(string key) =>
         key.StartsWith(Prefix, StringComparison.Ordinal)
@@ -83,6 +86,16 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     public Instant? FindTime(long beforeLast) =>
         Header is var header && header.Last - beforeLast >= header.First
             ? new Instant(TimeOf(header, header.Last - beforeLast))
+            : null;
+
+    /// <summary>Finds the entry of the call that has last erased the history; null if there is none, or it has expired.</summary>
+    public StoredEntry? FindErasure() =>
+        Header is { Erased: > 0 } header
+        && header.First == header.Erased + 1
+        && header.First <= header.Last
+        && state.Decode<StoredEntry>(Load(header, header.First)) is var first
+        && first.Notes.HasFlag(HistoryNotes.ErasedHistory)
+            ? first
             : null;
 
     /// <summary>Hides all entries at once, however many there are. Returns false if there were none.</summary>
@@ -128,15 +141,23 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
     }
 
     /// <summary>Reads a page. The caller has checked the reader's access to the query's parts, which by default are all.</summary>
+    /// <param name="tenures">The parts of the history that the reader may see; null for all. A page stays within one.</param>
+    /// <param name="show">Converts an entry with its number; null to show the query's parts.</param>
     /// <exception cref="OperationRejectedException">The limit is out of range, or the selected entry is not kept.</exception>
-    public GrainHistoryPage Read(HistoryQuery query)
+    public GrainHistoryPage Read(
+        HistoryQuery query,
+        Tenure[]? tenures = null,
+        Func<StoredEntry, long, HistoryEntry>? show = null
+    )
     {
         if (query.Limit is < 1 or > HistoryQuery.MaxLimit)
             throw new OperationRejectedException(
                 $"A page has 1 to {HistoryQuery.MaxLimit} entries, not {query.Limit}."
             );
         var header = Header;
-        var (low, high) = BoundsOf(query, header);
+        var runs = RunsOf(BoundsOf(query, header), tenures ?? Tenure.Always);
+        var (low, high) = runs is [] ? (1, 0) : runs[query.OldestFirst ? 0 : ^1];
+        show ??= (entry, number) => entry.ToDocument(number, query.Parts ?? HistoryParts.All);
         List<HistoryEntry> entries = [];
         var bytes = 0;
         var rows = state.RangeBytes(
@@ -150,7 +171,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             var number = query.OldestFirst ? low + entries.Count : high - entries.Count;
             Invariant.Require(key == KeyOf(header, number), "a history has no gaps");
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
-            var entry = state.Decode<StoredEntry>(stored).ToDocument(number, query.Parts ?? HistoryParts.All);
+            var entry = show(state.Decode<StoredEntry>(stored), number);
             bytes += HistoryJson.Encode(entry).Length;
             if (bytes > MaxPageBytes && entries.Count > 0)
                 break;
@@ -161,7 +182,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         {
             Query = query,
             Last = header.Last,
-            Next = entries.Count <= high - low ? entries[^1].Number : null,
+            Next = entries.Count <= high - low || runs.Count > 1 ? entries[^1].Number : null,
             ErasedThrough = header.Erased,
             ExpiredThrough = header.Expired,
         };
@@ -220,9 +241,6 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         return null;
     }
 
-    /// <summary>True for the line of an export that may have a header. In 1.0.0-rc.3, it was a row before the entries.</summary>
-    private static bool IsHeader(string key) => !IsEntry(key) || key.EndsWith('/');
-
     /// <summary>Makes sure that an imported entry cannot keep its page from being read.</summary>
     private static string? FindProblem(StoredEntry? entry)
     {
@@ -250,6 +268,27 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             { OldestFirst: true } => (Math.Clamp(query.After ?? 0, header.First - 1, header.Last) + 1, header.Last),
             _ => (header.First, Math.Clamp(query.After ?? long.MaxValue, header.First, header.Last + 1) - 1),
         };
+
+    /// <summary>Divides an inclusive range into the runs of consecutive entries that some tenures include, from the oldest.</summary>
+    private static List<(long Low, long High)> RunsOf((long Low, long High) bounds, Tenure[] tenures)
+    {
+        List<(long Low, long High)> runs = [];
+        foreach (var (from, until) in tenures.OrderBy(static tenure => tenure.From.Entry))
+        {
+            var (low, high) = (
+                Math.Max(bounds.Low, from.Entry),
+                Math.Min(bounds.High, Math.Max(until?.Entry ?? long.MaxValue, 0) - 1)
+            );
+            if (low > high)
+                continue;
+            if (runs is [.., var last] && low <= last.High + 1)
+                runs[^1] = (last.Low, Math.Max(last.High, high));
+            else
+                runs.Add((low, high));
+        }
+
+        return runs;
+    }
 
     /// <summary>Writes the header of a history that the sweeper has no row for.</summary>
     private void Save(HistoryHeader header)

@@ -26,11 +26,18 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
         .. property.GetCustomAttributes<AllowReadAttribute>(inherit: false),
     ];
 
+    private bool? _hasNullableParts;
+
     public GrainClass Grain => grain;
 
     public string Name => property.Name;
 
     public KeyLayout Layout => field ??= KeyLayout.OfFlattened(_type, grain.Codecs, MaxQueryChars);
+
+    public IndexParts Parts => field ??= IndexParts.Of(property, Layout);
+
+    /// <summary>True if a part can be null while another is not. Annotations do not count, because nothing enforces them.</summary>
+    public bool HasNullableParts => _hasNullableParts ??= Layout.Parts.Length > 1 && HasReference(_type);
 
     /// <summary>The names of the class and the index, and a digest of the type, the version and the code.</summary>
     public string Definition
@@ -119,9 +126,10 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
             && grain.AllowsRead(GrainData.State, client, isOwner: false)
         ) || _readers.Any(rule => rule.Allows(GrainData.Keys, client, OwnerStore.Matches(owner, client)));
 
-    /// <summary>Runs the getter. Returns null if the value or a part is null.</summary>
+    /// <summary>Runs the getter. Returns null if the grain is not to be listed, because all parts are null.</summary>
+    /// <param name="listsNulls">See <see cref="IndexStore.ListsNulls"/>.</param>
     /// <inheritdoc cref="GrainActivation.RunGetter" path="/exception"/>
-    public string? TermOf(GrainActivation activation)
+    public string? TermOf(GrainActivation activation, bool listsNulls)
     {
         var parts = activation.RunGetter(GetterName, () =>
         {
@@ -129,14 +137,21 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
             GetParts(activation.Instance, found);
             return found;
         });
-        return Array.Exists(parts, static part => part is null) ? null : string.Concat(Array.ConvertAll(parts, Encode));
+        return parts.Count(static part => part is null) >= (listsNulls ? parts.Length : 1)
+            ? null
+            : string.Concat(Array.ConvertAll(parts, part => Encode(part, listsNulls)));
     }
 
     public override string ToString() => $"{grain.Name}.{Name}";
 
+    private static bool HasReference(Type type) =>
+        OrderedKey.FieldsOf(type).Any(static part => !part.FieldType.IsValueType || HasReference(part.FieldType));
+
     /// <summary>No text fails here, because whoever chooses a text could otherwise keep its grain out of the index.</summary>
-    private static string Encode(object? part)
+    private static string Encode(object? part, bool listsNulls)
     {
+        if (part is null)
+            return OrderedKey.Terminator;
         var text = OrderedKey.Encode(part);
         if (text.Length > MaxQueryChars)
             text = text[..(MaxQueryChars + (char.IsSurrogatePair(text, MaxQueryChars) ? 2 : 1))];
@@ -144,7 +159,7 @@ internal sealed class GrainIndex(GrainClass grain, PropertyInfo property)
             text = Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(text));
 
         GrainMeter.ChargeEncoded(text.Length);
-        return OrderedKey.Escape(text) + OrderedKey.Terminator;
+        return OrderedKey.Escape(listsNulls ? OrderedKey.AfterNull(text) : text) + OrderedKey.Terminator;
     }
 
     /// <summary>Compiles a method that stores each part of the value in an array, so that a write needs no reflection.</summary>

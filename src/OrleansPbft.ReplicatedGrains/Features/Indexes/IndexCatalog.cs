@@ -19,12 +19,10 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
 
     private Decoded _last = new([], [], []); // caches the row that a replica of this process has last seen
 
-    /// <summary>True after an upgrade or an import, if <see cref="Update"/> would begin a fill.</summary>
-    public bool NeedsFill(ServiceState state) =>
-        _declared.Count > 0
-        && !IsCurrent(state)
-        && _declared.Values.Any(index =>
-            Open(state, index) is null && IndexStore.InitialStatus(state, index).State != IndexState.Ready
+    /// <summary>True after an upgrade or an import, if <see cref="Update"/> would begin a fill, or record the parts of a filled index.</summary>
+    public bool IsOutdated(ServiceState state, int format) =>
+        _declared.Values.Any(index =>
+            Open(state, index) is { } store ? LacksParts(store, format) : state.Keys($"{index.Grain.Name}/").Any()
         );
 
     /// <summary>Sums up <see cref="IndexStatus.Unindexed"/> of all indexes.</summary>
@@ -34,6 +32,17 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <summary>Opens an index; null until <see cref="Update"/> has added it.</summary>
     public IndexStore? Open(ServiceState state, GrainIndex index) =>
         Read(state).Prefixes.TryGetValue(index, out var prefix) ? new(state, index, prefix) : null;
+
+    /// <summary>Like the overload without a version, but also null if that version must fill the index again.</summary>
+    public IndexStore? Open(ServiceState state, GrainIndex index, int format) =>
+        Open(state, index) is { } store && (format == 1 || !index.HasNullableParts || store.ListsNulls) ? store : null;
+
+    /// <summary>Opens the stored index that has the name of an index, whatever its definition; null if there is none.</summary>
+    public (IndexStore Store, bool HasOtherCode)? FindByName(ServiceState state, GrainIndex index) =>
+        Array.Find(Read(state).Entries, entry => GrainIndex.NamesIn(entry.Definition) == (index.Grain.Name, index.Name))
+            is { } found
+            ? (new(state, index, found.Rows), found.Definition != index.Definition)
+            : null;
 
     /// <summary>The prefix that an index had when it was last opened; null for none. No result may depend on this.</summary>
     public string? PredictPrefix(GrainIndex index) => _last.Prefixes.GetValueOrDefault(index);
@@ -47,21 +56,32 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
     /// <summary>Deletes the indexes that the classes no longer have, and begins the new ones. No grain runs.</summary>
     public void Update(ServiceState state, GrainOperation operation)
     {
-        if (IsCurrent(state))
-            return;
+        var format = operation.Context.FormatVersion;
         var stored = Read(state);
-        foreach (var removed in stored.Entries.Where(entry => !_declared.ContainsKey(entry.Definition)))
-            Drop(state, removed, operation);
+        var kept = stored.Prefixes.Where(entry => Open(state, entry.Key, format) is not null).ToDictionary();
+        if (kept.Count != _declared.Count || kept.Count != stored.Entries.Length)
+        {
+            foreach (var removed in stored.Entries.Where(entry => !kept.ContainsValue(entry.Rows)))
+                Drop(state, removed, operation);
 
-        List<Entry> entries = [];
-        foreach (var (definition, index) in _declared)
-            entries.Add(new(definition, stored.Prefixes.GetValueOrDefault(index) ?? Begin(state, index, operation)));
+            List<Entry> entries = [];
+            foreach (var (definition, index) in _declared)
+                entries.Add(new(definition, kept.GetValueOrDefault(index) ?? Begin(state, index, operation)));
 
-        if (entries is [])
-            state.Delete(Key);
-        else
-            state.Put(Key, entries.ToArray());
+            if (entries is [])
+                state.Delete(Key);
+            else
+                state.Put(Key, entries.ToArray());
+        }
+
+        foreach (
+            var store in _declared.Values.Select(index => Open(state, index)!).Where(store => LacksParts(store, format))
+        )
+            store.SaveParts();
     }
+
+    private static bool LacksParts(IndexStore store, int format) =>
+        format > 1 && !store.Index.Parts.Matches(store.Parts);
 
     /// <returns>A prefix that no earlier index has had, because the rows of such an index may still be hidden.</returns>
     private static string Begin(ServiceState state, GrainIndex index, GrainOperation operation)
@@ -96,12 +116,6 @@ internal sealed class IndexCatalog(IEnumerable<GrainIndex> declared)
         new WorkStore(state).Add(new IndexDrop(grain, Key: "", name, now, index.Rows, last));
         operation.Effects |= OperationEffects.Scheduled;
     }
-
-    /// <summary>True if the state has exactly the indexes of the classes.</summary>
-    private bool IsCurrent(ServiceState state) =>
-        Read(state) is var stored
-        && stored.Entries.Length == _declared.Count
-        && stored.Prefixes.Count == _declared.Count;
 
     private Decoded Read(ServiceState state)
     {

@@ -1,4 +1,5 @@
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -6,14 +7,17 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Maintains and queries the indexes of grains (ADR 0079).</summary>
 internal sealed class IndexFeature : CallFeature
 {
+    /// <summary>What the lines of an import say of their indexes. The new cluster keeps none of it.</summary>
+    private ServiceState Exported => field ??= new(new OrderedStore());
+
     public override RowKind[] Rows =>
         [new(IndexCatalog.Key, OnImport.Rebuild), new(IndexCatalog.Prefix, OnImport.Rebuild)];
 
     public override BatchFeature ForBatches(BatchContext context) =>
         new IndexBacklog(context.State, context.Classes.Indexes);
 
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
-        classes.Indexes.NeedsFill(state);
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
+        classes.Indexes.IsOutdated(state, format);
 
     public override void Reconcile(RunningCall call) => call.Classes.Indexes.Update(call.State, call.Ordered!);
 
@@ -27,16 +31,21 @@ internal sealed class IndexFeature : CallFeature
         var defaults = transaction.EnvironmentDefaults;
         foreach (var index in grain.Class.Indexes)
         {
-            var term = grain.Record.Members is [] ? null : index.TermOf(grain);
+            var store = transaction.Classes.Indexes.Open(transaction.State, index); // null only in a read, which stores nothing
+            var listsNulls = store?.ListsNulls == true;
+            var term = grain.Record.Members is [] ? null : index.TermOf(grain, listsNulls);
             if (transaction.EnvironmentDefaults != defaults) // a getter has loaded a default that was not stored
             {
-                var probe = new IndexProbe(transaction);
-                term = probe.TermOf(index, grain.Path.Key);
+                var probe = new GetterProbe(transaction.Classes, transaction.State);
+                term = probe.TermOf(index, grain.Path.Key, listsNulls);
                 GrainMeter.Charge(probe.Steps);
             }
 
-            var store = transaction.Classes.Indexes.Open(transaction.State, index);
-            store?.Set(grain.Path.Key, term); // null only in a read, which stores nothing
+            if (
+                store?.Set(grain.Path.Key, term) == true
+                && transaction is { FormatVersion: > 1, Call.Ordered: { } ordered }
+            )
+                new HeldWork(transaction.State).Wake(ordered);
         }
     }
 
@@ -55,7 +64,8 @@ internal sealed class IndexFeature : CallFeature
                         call.Required<string>(1),
                         call.Required<RangeQuery>(2),
                         call.Argument<string?>(3),
-                        call.Argument<int>(4)
+                        call.Argument<int>(4),
+                        allowsIncomplete: call.IsSet(5)
                     )
             ),
             nameof(GrainCall.ListIndexes) => ServiceJson.Encode(QueryOf(call).List()),
@@ -76,39 +86,50 @@ internal sealed class IndexFeature : CallFeature
         {
             check.Work.AddRange(
                 from index in grain.Indexes
-                where check.Classes.Indexes.Open(check.State, index) is null
+                where check.Classes.Indexes.Open(check.State, index, check.FormatVersion) is null
                 let count = check.State.Keys($"{grain.Name}/").LongCount()
                 where count > 0
                 select $"It fills the index {index} with {Removal.DescribeCount(count, "grain")}. Until then, its queries fail."
             );
-            foreach (
-                var key in check.State.Keys($"{grain.Name}/").TakeWhile(_ => !check.Losses.ContainsKey(grain.Name))
+            var indexes = new IndexCheck(check.Classes, check.State, earlier: check.State, check.FormatVersion);
+            if (
+                !check.Losses.ContainsKey(grain.Name)
+                && grain.Indexes.Select(indexes.FindProblem).OfType<string>().FirstOrDefault() is { } loss
             )
-            {
-                if (FindMismatch(check.Transaction, new(grain.Name, key)) is { } loss)
-                    check.Losses.Add(grain.Name, $"{grain.Name}/{key}: {loss}");
-            }
+                check.Losses.Add(grain.Name, loss);
         }
     }
 
     /// <summary>Leaves out the scans, because an import keeps no term, and the new cluster fills all indexes again.</summary>
-    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
-        kind.Prefix == WorkStore.ByTime
-        && (GrainImport.IsOfType(value, IndexFill.Kind) || GrainImport.IsOfType(value, IndexDrop.Kind));
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
+    {
+        if (kind.Prefix is IndexCatalog.Key or IndexCatalog.Prefix && IndexStore.IsForCheck(key))
+            Exported.PutBytes(key, value.Span);
+        return kind.Prefix == WorkStore.ByTime
+            && (GrainImport.IsOfType(value, IndexFill.Kind) || GrainImport.IsOfType(value, IndexDrop.Kind));
+    }
+
+    /// <exception cref="InvalidDataException">An index would not answer its queries.</exception>
+    public override void EndChecking(GrainImport import)
+    {
+        var check = new IndexCheck(import.Classes, import.State, Exported, import.FormatVersion);
+        var problems = import.Classes.All.SelectMany(static grain => grain.Indexes).Select(check.FindProblem);
+        string? problem;
+        try
+        {
+            problem = problems.OfType<string>().FirstOrDefault();
+        }
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            throw new InvalidDataException(
+                $"A line of an index is malformed. Delete the lines of {IndexCatalog.Key} and {IndexCatalog.Prefix}.",
+                failure
+            );
+        }
+
+        if (problem is not null)
+            throw new InvalidDataException(problem);
+    }
 
     private static IndexQuery QueryOf(BuiltInCall call) => new(call.Transaction, call.Class, call.Transaction.Caller);
-
-    /// <summary>Describes a filled index that lists a grain under another value than its getter gives; null for none.</summary>
-    private static string? FindMismatch(GrainTransaction transaction, GrainPath path) =>
-        (
-            from index in transaction.Classes.Get(path.Name).Indexes
-            let store = transaction.Classes.Indexes.Open(transaction.State, index)
-            where store is not null
-            let stored = store.FindTerm(path.Key)
-            where stored is null ? store.Status.State == IndexState.Ready : stored != IndexStore.Failed
-            where
-                new IndexProbe(transaction).TermOf(index, path.Key) is not IndexStore.Failed and var current
-                && current != stored
-            select $"the index {index.Name} lists it under a different value than its getter now returns. Raise the Version in its [Indexed], so that the index is filled again."
-        ).FirstOrDefault();
 }

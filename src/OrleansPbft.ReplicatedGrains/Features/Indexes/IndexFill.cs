@@ -36,7 +36,7 @@ internal sealed record IndexFill(
         }
 
         transaction.UseSchema(store.Index.Grain);
-        var (call, probe) = (transaction.Call!, new IndexProbe(transaction));
+        var (call, probe) = (transaction.Call!, new GetterProbe(transaction.Classes, state));
         var (terms, next) = ReadSlice(transaction, store, probe, MaxCharsOf(transaction));
         call.Steps += probe.Steps;
         if (probe.Failure is var (failed, reason))
@@ -63,7 +63,7 @@ internal sealed record IndexFill(
     private (List<(string Key, string? Term)> Terms, string? Next) ReadSlice(
         GrainTransaction transaction,
         IndexStore store,
-        IndexProbe probe,
+        GetterProbe probe,
         int maxChars
     )
     {
@@ -79,7 +79,7 @@ internal sealed record IndexFill(
             if (term is null)
             {
                 transaction.Announce(new(Grain, key), Name);
-                term = probe.TermOf(store.Index, key);
+                term = probe.TermOf(store.Index, key, store.ListsNulls);
                 if (isMigrating && probe.IsUnmigrated)
                     term = null; // the migration will list the grain, or count it as unindexed
             }

@@ -1,5 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -7,25 +8,28 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="reader">The client whose access is checked; null for a grain, or for the replica's operator.</param>
 internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain, ClientId? reader)
 {
-    /// <exception cref="PbftIndexNotReadyException">The index is being filled.</exception>
+    /// <exception cref="PbftIndexNotReadyException">The index is being filled, or lacks grains.</exception>
     /// <exception cref="UnauthorizedAccessException">The reader may not query this range.</exception>
     /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
-    public IndexPage Find(string name, RangeQuery range, string? after, int limit)
+    public IndexPage Find(string name, RangeQuery range, string? after, int limit, bool allowsIncomplete)
     {
         GrainMeter.Charge(GrainPrices.StepsPerIndexQuery);
         var index = RequireReadable(name, range.Values.FirstOrDefault());
-        var bounds = index.Layout.Resolve(range, transaction.Reader).After(after);
-        var status = RequireReady(index);
         var store = Open(index);
+        var listsNulls = store?.ListsNulls == true;
+        var bounds = index.Layout.Resolve(range, transaction.Reader, listsNulls).After(after);
+        var unindexed = RequireReady(index).Unindexed;
         var savepoint = transaction.State.Save();
         try
         {
             // A grain is saved only when its call ends, so the running grains are listed for this query alone.
             foreach (var running in transaction.UnsavedGrains.Where(unsaved => unsaved.Class == grain))
-                store?.Set(running.Path.Key, CurrentTermOf(running, index));
+                store?.Set(running.Path.Key, CurrentTermOf(running, index, listsNulls));
+            if (unindexed > 0 && (unindexed = store!.Status.Unindexed) > 0 && !allowsIncomplete)
+                throw RefuseIncomplete(index, unindexed);
 
             var page = KeyPages.Take(store?.Scan(bounds) ?? [], limit);
-            return new(page.Keys, page.Next is null ? null : KeyBounds.CursorOf(page.Next), status.Unindexed);
+            return new(page.Keys, page.Next is null ? null : KeyBounds.CursorOf(page.Next), unindexed);
         }
         finally
         {
@@ -40,16 +44,17 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
     public KeyPage ListUnindexed(string name, string? after, int limit) =>
         Open(RequireReadable(name, owner: null))?.ListUnindexed(after, limit) ?? KeyPages.Take([], limit);
 
-    private static string? CurrentTermOf(GrainActivation running, GrainIndex index)
+    private static string? CurrentTermOf(GrainActivation running, GrainIndex index, bool listsNulls)
     {
         string? term = null;
-        if (running.WouldExist && !running.TryRead(() => term = index.TermOf(running)))
+        if (running.WouldExist && !running.TryRead(() => term = index.TermOf(running, listsNulls)))
             GrainMeter.Refuse($"The getter of the index {index} changes its grain. Let it only compute a value.");
         return term;
     }
 
     /// <returns>Null in a read before the first outcome of this version.</returns>
-    private IndexStore? Open(GrainIndex index) => transaction.Classes.Indexes.Open(transaction.State, index);
+    private IndexStore? Open(GrainIndex index) =>
+        transaction.Classes.Indexes.Open(transaction.State, index, transaction.FormatVersion);
 
     /// <remarks>A migration may change any indexed value, so the index is as incomplete as during a fill.</remarks>
     private IndexStatus StatusOf(GrainIndex index)
@@ -73,6 +78,14 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
             : throw new UnauthorizedAccessException(
                 $"{transaction.DescribeReader(reader!.Value)} may not query {index} in this range. That needs [AllowRead(GrainData.Keys | GrainData.State)] on the class or [AllowRead(GrainData.Keys)] on the index, and one of the roles that it names. With OwnerOnly on the index, the first value must be the reader's name, or an @ and its domain."
             );
+
+    private PbftIndexNotReadyException RefuseIncomplete(GrainIndex index, long unindexed)
+    {
+        transaction.Call?.Ordered?.WaitsFor = $"the index {index}";
+        return new(
+            $"The index {index} lacks {Removal.DescribeCount(unindexed, "grain")}, whose getter or migration has failed. Repair what 'pbft grains find {grain.Name} {index.Name} --unindexed' lists, or allow an incomplete answer. See 'pbft docs index-rules grains-that-cannot-be-indexed'."
+        );
+    }
 
     private IndexStatus RequireReady(GrainIndex index)
     {

@@ -16,12 +16,23 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
     private const string ByTerm = "t/";
     private const string Unindexed = "u/";
     private const string StatusKey = "status";
+    private const string PartsKey = "parts";
 
     private readonly string _nameOfTerm = NameOfTerm(prefix);
 
     public GrainIndex Index => index;
 
     public IndexStatus Status => state.GetExisting<IndexStatus>(prefix + StatusKey, "an index has a status");
+
+    /// <summary>Null for an index that has begun in FormatVersion 1, until it is brought up to date.</summary>
+    public IndexParts? Parts => state.Get<IndexParts>(prefix + PartsKey);
+
+    /// <summary>True if a grain is listed while only some parts are null. FormatVersion 1 leaves such grains out.</summary>
+    public bool ListsNulls => index.HasNullableParts && state.Contains(prefix + PartsKey);
+
+    /// <summary>True for the rows that an <see cref="IndexCheck"/> needs of an earlier index.</summary>
+    public static bool IsForCheck(string key) =>
+        key.Split('/', 3) is not [_, _, var row] || !row.StartsWith(ByTerm, StringComparison.Ordinal);
 
     public static IndexStatus InitialStatus(ServiceState state, GrainIndex index) =>
         new(
@@ -44,16 +55,21 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
 
     public void Save(IndexStatus status) => state.Put(prefix + StatusKey, status);
 
+    public void SaveParts() => state.Put(prefix + PartsKey, index.Parts);
+
+    public bool IsUnindexed(string key) => state.Contains(RowOf(key, Failed));
+
     /// <summary>Returns the term of a grain, or <see cref="Failed"/>; null if the grain is not listed.</summary>
     public string? FindTerm(string key) => ReadTerm(MetadataOf(key).Find(_nameOfTerm));
 
     /// <param name="term">A term, or <see cref="Failed"/>; null to remove the grain.</param>
-    public void Set(string key, string? term)
+    /// <returns>True if this has repaired the last unindexed grain.</returns>
+    public bool Set(string key, string? term)
     {
         GrainMeter.Charge(GrainPrices.StepsPerLookup + key.Length);
         var old = FindTerm(key);
         if (old == term)
-            return;
+            return false;
 
         GrainMeter.Charge(GrainPrices.StepsPerIndexChange);
         if (old is not null)
@@ -65,6 +81,7 @@ internal sealed class IndexStore(ServiceState state, GrainIndex index, string pr
 
         if ((old is Failed || term is Failed) && Status is var status)
             Save(status with { Unindexed = status.Unindexed + (term is Failed ? 1 : -1) });
+        return old is Failed && Status.Unindexed == 0;
     }
 
     /// <summary>Enumerates the listed grains in a range of terms, each with its row's key for a cursor.</summary>

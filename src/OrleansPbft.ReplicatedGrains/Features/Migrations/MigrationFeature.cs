@@ -13,7 +13,7 @@ internal sealed class MigrationFeature : CallFeature
 
     public override BatchFeature ForBatches(BatchContext context) => new MigrationBacklog(context.State);
 
-    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals) =>
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
         classes.All.Any(grain => new MigrationStore(state, grain).NeedsScan);
 
     public override void Reconcile(RunningCall call) => MigrationStore.Update(call.State, call.Classes, call.Ordered!);

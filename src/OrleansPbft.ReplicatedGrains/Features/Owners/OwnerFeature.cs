@@ -2,78 +2,159 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Writes the <see cref="ReplicatedGrain.Owners"/> of each saved grain to the <see cref="OwnerStore"/>.</summary>
+/// <summary>Keeps the <see cref="OwnerStore"/> equal to what the <see cref="ReplicatedGrain.Owners"/> of the grains return.</summary>
 internal sealed class OwnerFeature : CallFeature
 {
-    private const int MaxOwners = 32;
-
-    private static readonly string Limits = $"at most {MaxOwners} strings of at most {UserName.MaxChars} characters";
-
     public override RowKind[] Rows =>
-        [new(OwnerStore.Prefix, OnImport.Copy) { IsByType = true }, new(OwnerStore.PeriodsKey, OnImport.Copy)];
+        [
+            new(OwnerStore.Prefix, OnImport.Copy) { IsByType = true },
+            new(OwnerStore.PeriodsKey, OnImport.Copy),
+            new(OwnerStore.GettersKey, OnImport.Rebuild) { FormatVersion = 2 },
+            new(FormerOwners.Prefix, OnImport.Copy) { IsByType = true, FormatVersion = 2 },
+        ];
 
-    public override void Reconcile(RunningCall call) => new OwnerStore(call.State, call.Classes).FollowClasses();
+    public override bool IsOutdated(ServiceState state, GrainClasses classes, RemovalConsent removals, int format) =>
+        format > 1
+        && classes.All.Any(grain =>
+            grain.NamesOwners
+            && new OwnerStore(state, classes, format).FindGetter(grain) is null
+            && state.Keys($"{grain.Name}/").Any()
+        );
+
+    public override void Reconcile(RunningCall call)
+    {
+        var store = new OwnerStore(call.State, call.Classes, call.FormatVersion);
+        store.FollowClasses();
+        if (call.FormatVersion == 1)
+            return;
+        OwnersGetter[] getters =
+        [
+            .. from grain in call.Classes.All
+            where grain.NamesOwners
+            select store.FindGetter(grain) ?? OwnerFill.Begin(call, grain),
+        ];
+        if (!getters.SequenceEqual(store.Getters))
+            store.Getters = getters;
+    }
+
+    /// <remarks>A deletion runs no getter. So a call does the scan's work first, or it could keep outdated owners for ever.</remarks>
+    public override void OnLoaded(GrainActivation grain)
+    {
+        var transaction = grain.Transaction;
+        if (!grain.Class.NamesOwners || transaction.Call is not { FormatVersion: > 1, Ordered: { } ordered } call)
+            return;
+        if (!grain.Exists)
+        {
+            grain.AddComponent(new OwnerRecorder(grain, ordered.NextPosition()));
+        }
+        else if (transaction.Owners is var store && store.FindGetter(grain.Class) is { IsFilling: true } getter)
+        {
+            var probe = new GetterProbe(call.Classes, call.State);
+            OwnerFill.Visit(store, probe, getter, grain.Class, grain.Path.Key);
+            GrainMeter.Charge(probe.Failure is null ? probe.Steps : GrainPrices.StepsPerFailure); // the call may be the repair
+            call.Steps += probe.Failure is null ? 0 : probe.Steps;
+        }
+    }
 
     public override void OnSaved(GrainActivation grain, Invocation call)
     {
-        if (!grain.Class.NamesOwners || grain.Migration is not null)
-            return;
-        var store = grain.Transaction.Owners;
-        GrainMeter.Charge(GrainPrices.StepsPerLookup + grain.Path.Key.Length);
-        var stored = store.Find(grain.Class, grain.Path.Key);
-        var owners =
-            grain.Record.Members is not [] ? new(Read(grain), EarlierOwners(grain, stored))
-            : !grain.Class.HasPast || grain.HasErasedHistory ? null
-            // Events of a grain that was never saved have no owners, and do not belong to those of an earlier grain.
-            : !grain.Exists && grain.HasPublished && (grain.IsDeleted || stored is not null) ? new([], [])
-            : stored; // they can still read what outlasts the grain
-        if (AreEqual(stored?.Current, owners?.Current) && AreEqual(stored?.Earlier, owners?.Earlier))
-            return;
-        GrainMeter.Charge(GrainPrices.StepsPerChange);
-        store.Set(grain.Class, grain.Path.Key, owners);
+        if (grain.Class.NamesOwners && grain.Migration is null)
+            (grain.GetComponent<OwnerRecorder>() ?? new(grain, loadedAt: null)).Save();
     }
 
-    public override string? CheckImported(StoredStateCheck check, RowKind kind, string key) =>
-        kind.Prefix == OwnerStore.Prefix
-        && check.State.Contains(key)
-        && !(check.State.Get<StoredOwners>(key) is ({ } current, var earlier) && Fit(current) && Fit(earlier ?? []))
-            ? $"it must be [owners, null] or [owners, earlier owners], each with {Limits}."
-            : null;
-
-    public override void EndChecking(GrainImport import) =>
-        new OwnerStore(import.State, import.Classes).FollowClasses();
-
-    private static bool Fit(string?[] owners) =>
-        owners.Length <= MaxOwners
-        && Array.TrueForAll(owners, static owner => owner?.Length is not > UserName.MaxChars);
-
-    private static bool AreEqual(string[]? left, string[]? right) =>
-        left is null || right is null ? left == right : left.SequenceEqual(right);
-
-    /// <summary>Runs the getter. The owners are sorted, so that their order changes no row.</summary>
-    private static string[] Read(GrainActivation grain)
+    public override void FindLosses(StoredStateCheck check)
     {
-        var getter = $"{grain.Class.Name}.Owners";
-        var owners = grain.RunGetter(getter, () => grain.Instance.ListOwners()?.Take(MaxOwners + 1).ToArray() ?? []);
-        if (!Fit(owners))
-            throw new OperationRejectedException(
-                $"{getter} may have {Limits}, and has more for {grain.Path}. Name a whole domain in place of its users, and check a caller's text before you store it."
-            );
-        return [.. owners.Where(static owner => !string.IsNullOrEmpty(owner)).Distinct().Order(StringComparer.Ordinal)];
+        foreach (var grain in check.Classes.All.Where(grain => grain.NamesOwners && check.FormatVersion > 1))
+        {
+            var store = new OwnerStore(check.State, check.Classes, check.FormatVersion);
+            if (store.FindGetter(grain) is null)
+                check.Work.AddRange(DescribeFill(check.State, grain));
+            if (
+                !check.Losses.ContainsKey(grain.Name)
+                && FindProblem(check.Classes, check.State, store, grain) is { } loss
+            )
+                check.Losses.Add(grain.Name, loss);
+        }
     }
 
-    /// <summary>Keeps whoever makes a deleted grain again from reading its past. See <see cref="StoredOwners.Earlier"/>.</summary>
-    private static string[]? EarlierOwners(GrainActivation grain, StoredOwners? stored)
+    /// <summary>Leaves out a scan, because the new cluster computes all owners again.</summary>
+    public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
+        kind.Prefix == WorkStore.ByTime && GrainImport.IsOfType(value, OwnerFill.Kind);
+
+    /// <summary>Also takes the ids of getters and all positions out of the rows, because those belong to the old cluster.</summary>
+    public override string? CheckImported(StoredStateCheck check, RowKind kind, string key)
     {
-        if (grain.HasErasedHistory)
+        var state = check.State;
+        if (kind.Prefix is not (OwnerStore.Prefix or FormerOwners.Prefix) || !state.Contains(key))
             return null;
-        if (grain.Exists)
-            return stored?.Earlier;
-        if (stored is not null)
-            return [.. stored.Current.Intersect(stored.Earlier ?? stored.Current)];
-        // The owners of such a history are unknown. For example, its grain was deleted before the class named any.
-        return new HistoryStore(grain.Transaction.State, grain.Path).Header is var header && header.First <= header.Last
-            ? []
-            : null;
+        if (kind.Prefix == FormerOwners.Prefix)
+        {
+            if (
+                state.Get<Tenure[]>(key) is not { Length: <= FormerOwners.MaxTenures } tenures
+                || Array.Exists(tenures, static one => one.Until is null)
+            )
+                return $"it must list at most {FormerOwners.MaxTenures} tenures, each with its beginning and its end.";
+            state.Put(
+                key,
+                Array.ConvertAll(tenures, static one => new Tenure(Imported(one.From)!.Value, Imported(one.Until)))
+            );
+            return null;
+        }
+
+        if (
+            state.Get<StoredOwners>(key) is not { Current: not null } stored
+            || !OwnerList.Fits(stored.Current)
+            || !OwnerList.Fits(stored.Earlier ?? [])
+        )
+            return $"it must be [owners, null] or [owners, earlier owners], each with {OwnerList.Limits}.";
+        if (stored is not { Getter: null, Since: null })
+            state.Put(key, stored with { Getter = null, Since = Imported(stored.Since) });
+        return null;
+
+        static Moment? Imported(Moment? moment) => moment is { } known ? known with { Position = default } : null;
+    }
+
+    /// <exception cref="InvalidDataException">The getter fails for an imported grain.</exception>
+    public override void EndChecking(GrainImport import)
+    {
+        var store = new OwnerStore(import.State, import.Classes, import.FormatVersion);
+        store.FollowClasses();
+        foreach (var grain in import.Classes.All.Where(grain => grain.NamesOwners && import.FormatVersion > 1))
+        {
+            if (FindProblem(import.Classes, import.State, store, grain) is { } problem)
+                throw new InvalidDataException(problem);
+            import.Notes.AddRange(DescribeFill(import.State, grain));
+        }
+    }
+
+    private static string[] DescribeFill(ServiceState state, GrainClass grain) =>
+        state.Keys($"{grain.Name}/").LongCount() is > 0 and var count
+            ?
+            [
+                $"The replicas compute the owners of {Removal.DescribeCount(count, "grain")} of {grain.Name}. Until then, reads by those owners fail.",
+            ]
+            : [];
+
+    /// <summary>Describes a grain for which a new getter fails, or for which an unchanged getter returns other owners.</summary>
+    private static string? FindProblem(GrainClasses classes, ServiceState state, OwnerStore store, GrainClass grain)
+    {
+        var getter = store.FindGetter(grain);
+        foreach (var key in state.Keys($"{grain.Name}/"))
+        {
+            var probe = new GetterProbe(classes, state);
+            var isRead = probe.TryRead(grain, key, OwnerList.Read, out var owners);
+            if (getter is null && probe.Failure is var (_, reason) && !store.WasWithoutOwners(grain, key))
+                return $"{grain.Name}/{key}: its owners cannot be computed, so none of them could read it. {reason.Message} Correct the getter, or give the grain a value in a [Migration].";
+            if (
+                isRead
+                && getter is not null
+                && store.Find(grain, key) is { } stored
+                && stored.Getter == getter.Id
+                && !stored.Current.SequenceEqual(owners!)
+            )
+                return $"{grain.Name}/{key}: its stored owners differ from those that its getter now returns. Change the code of that getter in any way, so that all owners are computed again.";
+        }
+
+        return null;
     }
 }

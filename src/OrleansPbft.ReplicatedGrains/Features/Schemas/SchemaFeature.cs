@@ -11,11 +11,23 @@ internal sealed class SchemaFeature : CallFeature
         [
             new(SchemaStore.Prefix, OnImport.Merge) { IsByType = true },
             new(SchemaStore.ChangesPrefix, OnImport.Rebuild) { IsByType = true },
+            new(RemovalTimes.Key, OnImport.Merge) { FormatVersion = 2 },
         ];
 
     /// <remarks>The check of an upgrade leaves each call a quarter of its outcome, of which this takes at most half.</remarks>
-    public override void Reconcile(RunningCall call) =>
+    public override void Reconcile(RunningCall call)
+    {
+        new RemovalTimes(call.State).DateImported(call.Ordered!.Context);
         new SchemaStore(call.State, call.Classes).UpdateOutdated(call, call.Runner.Options.MaxOutcomeBytes / 8);
+    }
+
+    /// <summary>Deletes nothing. It records the removal, so that no later type of this name exposes the calls in the ledger.</summary>
+    public override bool TryDeleteOneOf(RunningCall call, string type)
+    {
+        if (call.FormatVersion > 1)
+            new RemovalTimes(call.State).Add(type, call.Ordered!.Context);
+        return false;
+    }
 
     public override void AfterCall(RunningCall call)
     {
@@ -57,12 +69,13 @@ internal sealed class SchemaFeature : CallFeature
 
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
-        if (kind.Prefix != SchemaStore.Prefix)
-            return false;
-        new SchemaStore(import.State, import.Classes).Import(key, value);
-        return true;
+        if (kind.Prefix == RemovalTimes.Key)
+            new RemovalTimes(import.State).Import(value);
+        else if (kind.Prefix == SchemaStore.Prefix)
+            new SchemaStore(import.State, import.Classes).Import(key, value);
+        return kind.Prefix is RemovalTimes.Key or SchemaStore.Prefix;
     }
 
     public override void EndChecking(GrainImport import) =>
-        new SchemaStore(import.State, import.Classes).RecordImported(import.Missing);
+        new SchemaStore(import.State, import.Classes).RecordImported(import.Missing, import.FormatVersion);
 }

@@ -32,6 +32,10 @@ internal sealed record SchemaUpdate(
 
     public Retirement[] Retirements { get; init; } = [];
 
+    /// <summary>True if the class retires data that grains may have stored.</summary>
+    public bool RemovesData =>
+        Before is not [] && Array.Exists(Retirements, static one => Removal.BlocksCalls(one.Name));
+
     /// <inheritdoc cref="SchemaComparison.MessageRisks"/>
     public IReadOnlyList<string> MessageRisks { get; init; } = [];
 
@@ -156,10 +160,12 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 
     /// <summary>Records the schema of each class that has imported grains.</summary>
     /// <param name="missing">The members whose defaults the imported values rely on.</param>
-    public void RecordImported(MissingMembers missing)
+    public void RecordImported(MissingMembers missing, int format)
     {
         foreach (var grain in classes.All.Where(grain => state.Keys($"{grain.Name}/").Any()))
         {
+            if (format > 1 && GetUpdate(new(grain), RowOf(grain)).RemovesData)
+                new RemovalTimes(state).AddImported(grain.Name);
             var schema = new SchemaComparison(classes, grain, Find(grain), slots: []).Schema;
             foreach (var line in schema.Children.SelectMany(static type => type.Children))
             {
@@ -219,6 +225,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (call.Ordered is null)
             throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);
+        if (update.RemovesData && call.FormatVersion > 1)
+            new RemovalTimes(state).Add(grain.Name, call.Ordered.Context);
         if (update.ChangesReaders)
             state.Put(ChangesPrefix + grain.Name, call.Ordered.Context.Timestamp.Microseconds);
         foreach (var feature in call.Runner.Features)

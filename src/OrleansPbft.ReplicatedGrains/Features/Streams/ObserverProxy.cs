@@ -95,10 +95,14 @@ internal class ObserverProxy : DispatchProxy
             throw new OperationRejectedException($"An observer's arguments may nest only {MaxDepth - 2} levels deep.");
         }
 
+        var grain = GrainTransaction.Running;
         EventFeature.Append(
-            GrainTransaction.Running.Transaction,
+            grain.Transaction,
             ObserverCall.Log,
             new(default, default, $"{Owner}", method.Name, new(call))
+            {
+                Sender = grain.Transaction.FormatVersion > 1 ? $"{grain.Path}" : null,
+            }
         );
         return method.ReturnType.ToCaller(Task.FromResult<object?>(null));
     }

@@ -46,6 +46,7 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
         {
             Publisher = grain.Path.Name,
             Class = KnownTypes.NameOf(typeof(T)),
+            Sender = transaction.FormatVersion > 1 && grain.Path.Key != Path.Key ? $"{grain.Path}" : null,
         };
         EventFeature.RequireNotRetired(grain.Class, stored);
         transaction.UseSchema(grain.Class, MessageSlot.OfEvent(typeof(T)));

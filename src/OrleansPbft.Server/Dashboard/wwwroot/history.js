@@ -15,7 +15,7 @@ const noteTexts = {
   ErasedHistory: 'The call erased the earlier history.',
   FollowsGap: 'Earlier changes may be missing, because the history was off.',
   Continued: 'The next entry has more of this call.',
-  Abridged: 'There was no room for all changes and events.',
+  Abridged: 'There was no room for all changes and events, or an upgrade has removed some.',
   CallerRevoked: 'The caller had lost its rights when the call ran.',
 };
 

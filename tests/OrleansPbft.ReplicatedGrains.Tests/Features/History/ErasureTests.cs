@@ -77,7 +77,7 @@ public sealed class ErasureTests
             );
         _grains.Call(CallOf(nameof(IDossier.Close), true, true));
 
-        Assert.Equal(["stream", "changes", "ledger"], SearchReads(feed));
+        Assert.Equal(["changes", "ledger"], SearchReads(feed)); // only the operator reads that ledger
         var page = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "reference", "data-copies.md"))
             .Select(static line => line.Split('|', StringSplitOptions.TrimEntries));
         Assert.All(SearchBackup(), place =>
@@ -94,7 +94,7 @@ public sealed class ErasureTests
         AssertEnds(["~call/", "~outbox/"], () => _grains.RunScheduled());
         AssertEnds(["sessions"], () => _grains.Call(CallOf(nameof(IDossier.Rename), "another") with { Key = "b" }));
         Assert.Equal(["~event/~changes/", "~event/~stream:"], SearchBackup());
-        Assert.Equal(["stream", "changes"], SearchReads(feed));
+        Assert.Equal(["changes"], SearchReads(feed));
     }
 
     [Fact]

@@ -23,6 +23,14 @@ internal static class AssetTester
         return tester;
     }
 
+    /// <summary>Upgrades as if the grains had been written after the check.</summary>
+    public static ReplicatedGrainTester StartUnchecked<TAsset>(ReplicatedGrainTester old)
+    {
+        var tester = Start<TAsset>();
+        tester.ImportUnchecked(old.Export());
+        return tester;
+    }
+
     public static IAsset Asset(this IPbftClient client, string key) => client.GetGrain<IAsset>(key);
 
     public static Task<IndexPage> PageAsync(

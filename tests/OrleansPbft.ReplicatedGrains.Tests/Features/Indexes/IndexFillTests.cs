@@ -129,16 +129,16 @@ public sealed class IndexFillTests
     [Fact]
     public async Task A_grain_whose_getter_fails_is_reported_until_a_call_repairs_it()
     {
-        var tester = Start<FaultyAsset>(await StoreAsync<PlainAsset>("ann", "throw", "loop", "caller", "ann"));
+        var tester = StartUnchecked<FaultyAsset>(await StoreAsync<PlainAsset>("ann", "throw", "loop", "caller", "ann"));
 
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
-        Assert.Equal("0 4", await tester.FindAsync(ValueRange.All));
-        Assert.Equal(3, (await tester.PageAsync(Ann)).Unindexed);
+        Assert.Equal("0 4", await tester.FindAsync(ValueRange.All.AllowIncomplete()));
+        Assert.Equal(3, (await tester.PageAsync(Ann.AllowIncomplete())).Unindexed);
         await tester.Asset("1").Store(new("ann"));
         await tester.Asset("2").Store(null);
         tester = Start<FaultyAsset>(tester);
-        Assert.Equal("0 1 4", await tester.FindAsync(Ann));
+        Assert.Equal("0 1 4", await tester.FindAsync(Ann.AllowIncomplete()));
         Assert.Equal(new("Owner", IndexState.Ready, 5, 1), await tester.StatusAsync());
         Assert.Equal(
             ["3"],
@@ -161,14 +161,14 @@ public sealed class IndexFillTests
         }
 
         tester.RunScheduledWork();
-        Assert.Equal("0 1 3", await tester.FindAsync(ValueRange.All));
+        Assert.Equal("0 1 3", await tester.FindAsync(ValueRange.All.AllowIncomplete()));
         Assert.Equal(1, (await tester.StatusAsync()).Unindexed);
     }
 
     [Fact]
     public async Task A_default_from_the_clock_is_indexed_only_once_a_call_has_stored_it()
     {
-        var tester = Start<DatedAsset>(await StoreAsync<PlainAsset>("ann"));
+        var tester = StartUnchecked<DatedAsset>(await StoreAsync<PlainAsset>("ann"));
 
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         Assert.Equal(1, (await tester.StatusAsync("Created")).Unindexed);

@@ -20,7 +20,7 @@ public sealed class IndexTests
         Assert.Equal("c b a", await _tester.FindAsync(ValueRange.Of("red"), "Look"));
         Assert.Equal("b", await _tester.FindAsync(ValueRange.Of(("red", 9)), "Look"));
         Assert.Equal("c b", await _tester.FindAsync(ValueRange.Of("red").From(-1L).Before(10), "Look"));
-        Assert.Equal("d c b a", await _tester.FindAsync(ValueRange.All, "Look"));
+        Assert.Equal("e d c b a", await _tester.FindAsync(ValueRange.All, "Look"));
     }
 
     [Fact]

@@ -194,10 +194,14 @@ public sealed class CommonChangeTests
     private static IEnumerable<string> Replay(List<HistoryEntry> entries)
     {
         Dictionary<string, string> values = [];
+        var hidesRemoved = entries.Exists(static entry => entry.Notes.HasFlag(HistoryNotes.Abridged));
         foreach (var change in entries.SelectMany(static entry => entry.Changes!))
         {
             if (change.Kind != HistoryChangeKind.Set)
-                Assert.True(values.Remove(change.Name), $"The history removes {change.Name}, which is not there.");
+                Assert.True(
+                    values.Remove(change.Name) || hidesRemoved,
+                    $"The history removes {change.Name}, which is not there."
+                );
             else if (change.Key is { } index) // lists only grow here
                 values[$"{change.Name}.count"] = $"{index.GetInt32() + 1}";
             else

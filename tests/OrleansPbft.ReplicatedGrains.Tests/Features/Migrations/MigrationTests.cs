@@ -77,7 +77,8 @@ public sealed class MigrationTests
             tester.Run(GrainCall.GetState("ClubMember", "1"), isReadOnly: true)
         );
         var status = await StatusAsync(tester);
-        var page = await FindAsync(tester, "Euclid");
+        await Assert.ThrowsAsync<PbftIndexNotReadyException>(() => FindAsync(tester, "Euclid"));
+        var page = await FindAsync(tester, "Euclid", allowsIncomplete: true);
         var unknown = await Assert.ThrowsAsync<PbftOutcomeUnknownException>(() =>
             Member(tester, 0).WithCallId("a").Ask("1")
         );
@@ -371,8 +372,18 @@ public sealed class MigrationTests
     internal static Task<MigrationStatus> StatusAsync(ReplicatedGrainTester tester) =>
         tester.GetMigrationStatusAsync<IClubMember>(cancellationToken: Cancelled);
 
-    private static Task<IndexPage> FindAsync(ReplicatedGrainTester tester, string surname) =>
-        tester.FindKeysAsync<IClubMember>(new("Surname"), ValueRange.Of(surname), after: null, limit: 1000, Cancelled);
+    private static Task<IndexPage> FindAsync(
+        ReplicatedGrainTester tester,
+        string surname,
+        bool allowsIncomplete = false
+    ) =>
+        tester.FindKeysAsync<IClubMember>(
+            new("Surname"),
+            new(ValueRange.Of(surname).Query, allowsIncomplete),
+            after: null,
+            limit: 1000,
+            Cancelled
+        );
 
     internal static async Task<ReplicatedGrainTester> StoreAsync(params string[] names)
     {

@@ -86,6 +86,23 @@ public sealed class OwnedDeal([FromKeyedServices("notes")] IReplicatedList<strin
 [KeepHistory, AllowRead(Everything, OwnerOnly = true)]
 public sealed class KeyedDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes);
 
+/// <summary>Names only the first party.</summary>
+[KeepHistory, AllowRead(Everything, OwnerOnly = true)]
+public sealed class NarrowDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)
+{
+    protected override IEnumerable<string> Owners => Parties.Take(1);
+}
+
+/// <summary>A service changes its owners, while its code stays the same.</summary>
+[Trusted, KeepHistory, AllowRead(Everything, OwnerOnly = true)]
+public sealed class ServiceDeal(
+    [FromKeyedServices("notes")] IReplicatedList<string> notes,
+    Func<string, string> convert
+) : DealBase(notes)
+{
+    protected override IEnumerable<string> Owners => Parties.Select(convert);
+}
+
 /// <summary>Leaves nothing for its owners when it is deleted. Its override has a narrower type.</summary>
 [AllowRead(GrainData.State, OwnerOnly = true)]
 public sealed class BriefDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)

@@ -7,13 +7,12 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests.Owners;
 
 /// <summary>Tests "Owners" in docs/reference/grain-calls.md.</summary>
-public sealed class OwnerTests
+public sealed partial class OwnerTests
 {
     private const string Ada = "ada@north";
     private const string Bob = "bob@south";
     private const string Eve = "eve@rival";
-    private const string Present = "exists state entries";
-    private const string All = $"{Present} history values events latest wait";
+    private const string All = "exists state entries history values events latest wait";
 
     private ReplicatedGrainTester _tester = new(typeof(OwnedDeal));
 
@@ -145,18 +144,29 @@ public sealed class OwnerTests
             bob = new(8);
         grains.Call(GrainCall.SetRoles($"{ada}", Ada, []));
         grains.Call(GrainCall.SetRoles($"{bob}", Bob, []));
-        var first = Share("@north");
 
-        grains.Call(first);
-        Assert.Equal((true, false), (IsShown(ada), IsShown(bob)));
+        var first = grains.Call(Share("@north"));
+        Assert.Equal((true, false), ReadersOf(first));
         grains.Call(Share(Bob));
-        Assert.Equal((false, true), (IsShown(ada), IsShown(bob)));
-        grains.Call(Call(nameof(IDeal.Close), false));
-        Assert.Equal((false, true), (IsShown(ada), IsShown(bob)));
-        grains.Call(first);
-        Assert.Equal((false, false), (IsShown(ada), IsShown(bob)));
+        Assert.Equal((false, true), ReadersOf(first));
+        // One batch has the last call of one grain, and the first of the next.
+        var both = grains.Submit(
+            ExecutedGrains.Authority,
+            Call(nameof(IDeal.Close), false).Encode(),
+            Share(Ada).Encode()
+        );
+        Assert.Equal([(false, true), (false, true), (true, false)], both.Prepend(first).Select(ReadersOf));
 
-        bool IsShown(ClientId reader) => ((ILedgerAccess)grains.Service).MayRead(reader, first.Encode());
+        grains = grains.UpgradeTo([], typeof(NarrowDeal));
+        Assert.Contains(
+            "are being computed",
+            Assert.Throws<OperationRejectedException>(() => ReadersOf(both[1])).Message
+        );
+        grains.RunScheduled();
+        Assert.Equal((true, false), ReadersOf(both[1]));
+
+        (bool, bool) ReadersOf(OperationResult call) =>
+            (grains.IsInLedgerFor(ada, call), grains.IsInLedgerFor(bob, call));
         static GrainCall Share(string party) => Call(nameof(IDeal.Share), new[] { party });
         static GrainCall Call(string method, object argument) =>
             ExecutedGrains.CallOf<IDeal>(method, argument) with
@@ -219,34 +229,37 @@ public sealed class OwnerTests
 
         await Deal.Share();
         await Deal.Share(Eve, Ada);
-        Assert.Equal(Present, await ReadableByAsync(Eve));
-        Assert.Equal(All, await ReadableByAsync(Ada));
-        Assert.Equal("", await ReadableByAsync(Bob));
+        Assert.Equal("entries 4 3, events 0 2", await PastOfAsync(Eve));
+        Assert.Equal("entries 4 3 2 1, events 2 0 2", await PastOfAsync(Ada));
+        Assert.Equal("entries 2 1, events 2 refused", await PastOfAsync(Bob));
+        Assert.Equal("history values events", await ReadableByAsync(Bob));
 
         await Deal.Close();
-        await Deal.Share(Eve, Ada, Bob);
-        Assert.Equal(Present, await ReadableByAsync(Eve));
-        Assert.Equal(Present, await ReadableByAsync(Bob));
-        Assert.Equal(All, await ReadableByAsync(Ada));
+        await Deal.Share(Bob);
+        Assert.Equal("entries 5 4 3, events 0 2 refused", await PastOfAsync(Eve));
+        Assert.Equal("entries 6 2 1, events 2 1", await PastOfAsync(Bob));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            _tester.GetHistoryAsync<IDeal>("d", new() { Number = 3 }, Cancelled)
+        );
     }
 
     [Fact]
     public async Task A_former_owner_cannot_read_a_grain_that_one_call_makes_and_deletes()
     {
-        await Deal.Share(Ada);
+        await Deal.Share(Ada, Bob);
         await Deal.Close();
         await Deal.Close(); // records nothing
         Assert.Equal(All, await ReadableByAsync(Ada));
 
-        await Deal.ShareAndClose(Eve);
-        Assert.Equal("", await ReadableByAsync(Ada));
+        await Deal.ShareAndClose(Eve, Eve, Eve);
+        Assert.Equal("entries 2 1, events 2 refused", await PastOfAsync(Ada));
 
         await Deal.Share(Ada);
-        Assert.Equal(Present, await ReadableByAsync(Ada));
+        Assert.Equal("entries 4 2 1, events 2 1", await PastOfAsync(Ada));
     }
 
     [Fact]
-    public async Task Owning_a_new_grain_adds_no_values_to_the_history_that_a_role_shows()
+    public async Task Owning_a_new_grain_adds_no_old_values_to_the_history_that_a_role_shows()
     {
         await Deal.Share(Ada);
         await Deal.Close();
@@ -254,7 +267,43 @@ public sealed class OwnerTests
 
         _tester.SignInAs(Eve, "auditor");
 
-        Assert.Equal($"{Present} history", await ReadableAsync(_tester));
+        var history = await _tester.GetHistoryAsync<IDeal>("d", cancellationToken: Cancelled);
+        Assert.Equal([true, false, false], history.Entries.Select(static entry => entry.Changes is not null));
+        Assert.Equal([true, false, false], history.Entries.Select(static entry => entry.Events is not null));
+        await Assert.ThrowsAsync<UnauthorizedAccessException>(() =>
+            _tester.GetHistoryAsync<IDeal>("d", new() { Parts = HistoryParts.Values }, Cancelled)
+        );
+    }
+
+    [Fact]
+    public async Task A_later_owner_gets_no_event_of_a_grain_that_left_no_owners()
+    {
+        _tester = new(typeof(BriefDeal));
+        await Deal.Share(Ada, Bob);
+        await Deal.Close();
+        await Deal.Share(Eve);
+
+        UpgradeTo<OwnedDeal>();
+        _tester.RunScheduledWork();
+
+        Assert.Equal("entries , events 1", await PastOfAsync(Eve));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Reusing_a_key_very_often_takes_nothing_from_its_first_owner()
+    {
+        await Deal.Share(Ada, Ada, Ada);
+        for (var round = 0; round < (2 * FormerOwners.MaxTenures) + 10; round++)
+        {
+            await Deal.Close();
+            await Deal.Share(round % 2 == 0 ? Eve : Ada);
+        }
+
+        Assert.Contains(" 2 1, events 3 1 ", await PastOfAsync(Ada));
+        Assert.All(_tester.Values.Range<Tenure[]>(FormerOwners.Prefix), static row =>
+            Assert.Equal(FormerOwners.MaxTenures, row.Value.Length)
+        );
     }
 
     [Fact]
@@ -267,6 +316,7 @@ public sealed class OwnerTests
 
         Assert.Equal(All, await ReadableByAsync(Eve));
         Assert.Single((await _tester.GetHistoryAsync<IDeal>("d", cancellationToken: Cancelled)).Entries);
+        Assert.Equal("", await ReadableByAsync(Ada));
     }
 
     [Theory]
@@ -275,18 +325,22 @@ public sealed class OwnerTests
     public async Task A_deleted_grain_without_a_past_leaves_no_owners(Type grain, bool erase)
     {
         _tester = new(grain);
+        await Deal.Share(Bob);
+        await Deal.Close();
         await Deal.Share(Ada);
         Assert.Contains(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
 
         await Deal.Close(erase);
+        _tester.RunScheduledWork();
 
         Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain(FormerOwners.Prefix, _tester.Export(), StringComparison.Ordinal);
     }
 
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public async Task After_an_upgrade_or_import_adds_owners_a_grain_has_none_until_it_is_saved(bool isImport)
+    public async Task After_an_upgrade_or_import_adds_owners_each_grain_gets_them_without_a_call(bool isImport)
     {
         _tester = new(typeof(KeyedDeal));
         await Deal.Share(Ada);
@@ -295,12 +349,12 @@ public sealed class OwnerTests
 
         UpgradeTo<OwnedDeal>(isImport);
 
-        Assert.Equal("", await ReadableByAsync(Ada));
+        await AssertPendingAsync(Ada);
+        _tester.RunScheduledWork();
         Assert.Equal("", await ReadableByAsync("d"));
-        await Deal.CountItems();
         Assert.Equal(All, await ReadableByAsync(Ada));
         await _tester.GetGrain<IDeal>("closed").Share(Eve);
-        Assert.Equal(Present, await ReadableByAsync(Eve, "closed"));
+        Assert.Equal("entries 3, events 1", await PastOfAsync(Eve, "closed"));
     }
 
     [Fact]
@@ -316,8 +370,9 @@ public sealed class OwnerTests
         Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
 
         UpgradeTo<OwnedDeal>();
+        await AssertPendingAsync(Ada);
+        _tester.RunScheduledWork();
         Assert.Equal("", await ReadableByAsync(Ada));
-        await Deal.CountItems();
         Assert.Equal(All, await ReadableByAsync(Bob));
     }
 
@@ -331,11 +386,14 @@ public sealed class OwnerTests
 
         _tester = new(typeof(OwnedDeal));
         _tester.Import(Import<OwnedDeal>(lines));
+        _tester.RunScheduledWork();
+        await Deal.Share(Eve);
 
-        Assert.Equal(All, await ReadableByAsync(Ada));
-        Assert.Equal(Present, await ReadableByAsync(Eve));
+        Assert.Equal("entries 2 1, events refused", await PastOfAsync(Ada));
+        Assert.Equal("entries 4 3, events 1", await PastOfAsync(Eve));
         _tester.Import(Import<OwnedDeal>(Import<KeyedDeal>(lines)));
-        Assert.Equal("", await ReadableByAsync(Ada));
+        _tester.RunScheduledWork();
+        Assert.DoesNotContain(FormerOwners.Prefix, _tester.Export(), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -345,7 +403,7 @@ public sealed class OwnerTests
     public async Task An_import_refuses_malformed_owners(string json)
     {
         await Deal.Share(Ada);
-        var lines = _tester.Export().Replace($"[[\"{Ada}\"],null]", json, StringComparison.Ordinal);
+        var lines = ReplaceOwners(_tester.Export(), json);
 
         var refusal = Assert.Throws<InvalidDataException>(() => Import<OwnedDeal>(lines));
 
@@ -413,10 +471,8 @@ public sealed class OwnerTests
         return result.Status == ExecutionStatus.Done;
     }
 
-    /// <summary>Tries each built-in call that reads one grain. A proof is such a call, which is ordered.</summary>
-    private static async Task<string> ReadableAsync(IPbftClient client, string key = "d")
-    {
-        (string Name, GrainCall Call)[] reads =
+    /// <summary>Lists each built-in call that reads one grain. A proof is such a call, which is ordered.</summary>
+    private static (string Name, GrainCall Call)[] ReadsOf(string key) =>
         [
             ("exists", GrainCall.Exists("Deal", key)),
             ("state", GrainCall.GetState("Deal", key)),
@@ -427,8 +483,11 @@ public sealed class OwnerTests
             ("latest", GrainCall.LatestEvent("Deal", key)),
             ("wait", GrainCall.WaitForEvents("Deal", key, after: default)),
         ];
+
+    private static async Task<string> ReadableAsync(IPbftClient client, string key = "d")
+    {
         List<string> allowed = [];
-        foreach (var (name, call) in reads)
+        foreach (var (name, call) in ReadsOf(key))
         {
             if (await IsAllowedAsync(client, call))
                 allowed.Add(name);
@@ -441,6 +500,57 @@ public sealed class OwnerTests
     {
         _tester.SignInAs(name);
         return ReadableAsync(_tester, key);
+    }
+
+    private static string ReplaceOwners(string lines, string json) =>
+        string.Join(
+            '\n',
+            lines
+                .Split('\n')
+                .Select(line =>
+                    line.Contains(OwnerStore.Prefix, StringComparison.Ordinal)
+                        ? $"{line[..line.IndexOf("\"json\"", StringComparison.Ordinal)]}\"json\":{json}}}"
+                        : line
+                )
+        );
+
+    /// <summary>Lists the numbers of the entries that a client gets in pages of one, and the parties of each event.</summary>
+    private async Task<string> PastOfAsync(string name, string key = "d")
+    {
+        _tester.SignInAs(name);
+        List<long> entries = [];
+        for (HistoryQuery? query = new() { Limit = 1 }; query is not null; )
+        {
+            var page = await _tester.GetHistoryAsync<IDeal>(key, query, Cancelled);
+            entries.AddRange(page.Entries.Select(static entry => entry.Number));
+            query = page.Next is null ? null : query with { After = page.Next };
+        }
+
+        List<string> events = [];
+        for (EventPage? page = null; page?.HasMore != false; )
+        {
+            var read = GrainCall.ReadEvents("Deal", key, page?.Position);
+            if (!await IsAllowedAsync(_tester, read))
+            {
+                events.Add("refused");
+                break;
+            }
+
+            page = await new GrainClient(_tester).ReadAsync<EventPage>(read, Cancelled);
+            events.AddRange(page.Events.Select(static published => $"{published.Data.GetProperty("parties")}"));
+        }
+
+        return $"entries {string.Join(' ', entries)}, events {string.Join(' ', events)}";
+    }
+
+    /// <summary>Requires the passing error for each read of one grain.</summary>
+    private async Task AssertPendingAsync(string name, string key = "d")
+    {
+        _tester.SignInAs(name);
+        foreach (var (_, call) in ReadsOf(key))
+            await Assert.ThrowsAsync<PbftIndexNotReadyException>(() =>
+                new GrainClient(_tester).AskAsync(call, isReadOnly: true, Cancelled)
+            );
     }
 
     /// <summary>Replaces the tester, after the check of an upgrade.</summary>

@@ -47,7 +47,7 @@ public sealed class SignedCallTests : IDisposable
     [Fact]
     public void The_signer_may_read_its_entry_in_the_ledger()
     {
-        var token = Encoding.UTF8.GetBytes(_relay.Sign(GrainCall.WhoAmI));
+        RecordedCall token = new() { Operation = Encoding.UTF8.GetBytes(_relay.Sign(GrainCall.WhoAmI)) };
         ILedgerAccess rules = _relay.Cluster.Grains;
 
         Assert.True(rules.MayRead(_relay.User.Id, token));

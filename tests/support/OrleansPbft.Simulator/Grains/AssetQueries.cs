@@ -86,7 +86,11 @@ internal sealed class AssetQueries(EpochRun run, AssetModel model, ScriptGenerat
             {
                 var keys = assets
                     .Select((asset, number) => (Value: ValueOf(index, asset.Look, version), Key: Asset.KeyOf(number)))
-                    .Where(row => row.Value?.Colour is not null && Contains(range, row.Value.Colour, row.Value.Size))
+                    .Where(row =>
+                        row.Value is not null
+                        && (row.Value.Colour is not null || index == Rank)
+                        && Contains(range, row.Value.Colour, row.Value.Size)
+                    )
                     .OrderBy(static row => row.Value!.Colour, StringComparer.Ordinal)
                     .ThenBy(static row => row.Value!.Size)
                     .Select(static row => row.Key);
@@ -106,10 +110,10 @@ internal sealed class AssetQueries(EpochRun run, AssetModel model, ScriptGenerat
                     : -look.Size,
             };
 
-    private static bool Contains(RangeQuery range, string colour, int size)
+    private static bool Contains(RangeQuery range, string? colour, int size)
     {
         return range.Values.All(value => value == colour)
-            && colour.StartsWith(range.Prefix ?? "", StringComparison.Ordinal)
+            && (range.Prefix is null || colour?.StartsWith(range.Prefix, StringComparison.Ordinal) == true)
             && (range.From is null || CompareWith(range.From) >= 0)
             && (range.Before is null || CompareWith(range.Before) < 0);
 

@@ -238,5 +238,5 @@ internal sealed class PrivateLog : IStateMachine, ILedgerAccess
 
     public bool Restore(StateTable state) => state.Count == 0;
 
-    public bool MayRead(ClientId reader, ReadOnlySpan<byte> operation) => reader == PermittedReader;
+    public bool MayRead(ClientId reader, RecordedCall call) => reader == call.Client || reader == PermittedReader;
 }

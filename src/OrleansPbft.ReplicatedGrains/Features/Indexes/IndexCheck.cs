@@ -1,0 +1,46 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Checks that the indexes of new classes can answer the queries that the earlier indexes have answered.</summary>
+/// <param name="state">Has the grains.</param>
+/// <param name="earlier">Has the rows of the earlier indexes. In an import, those are not part of the state.</param>
+internal sealed class IndexCheck(GrainClasses classes, ServiceState state, ServiceState earlier, int format)
+{
+    /// <summary>Describes the first problem of an index; null if it has none.</summary>
+    public string? FindProblem(GrainIndex index)
+    {
+        var current = classes.Indexes.Open(state, index, format);
+        var former = classes.Indexes.FindByName(earlier, index);
+        if (format > 1 && former?.Store.Parts?.FindConflict(index, former.Value.HasOtherCode) is { } conflict)
+            return conflict;
+        if (current is null && format == 1)
+            return null;
+        var problems =
+            from key in state.Keys($"{index.Grain.Name}/")
+            let problem = current is null ? FindFailure(index, key, former?.Store) : FindMismatch(current, key)
+            where problem is not null
+            select $"{index.Grain.Name}/{key}: {problem}";
+        return problems.FirstOrDefault();
+    }
+
+    /// <remarks>A grain that was unindexed before is accepted, because the upgrade makes nothing worse.</remarks>
+    private string? FindFailure(GrainIndex index, string key, IndexStore? former)
+    {
+        var probe = new GetterProbe(classes, state);
+        probe.TermOf(index, key, listsNulls: true);
+        return probe.Failure is var (_, reason) && former?.IsUnindexed(key) != true
+            ? $"the index {index.Name} cannot list it, so its queries would fail. {reason.Message} Correct the getter, or give the grain a value in a [Migration]."
+            : null;
+    }
+
+    private string? FindMismatch(IndexStore store, string key) =>
+        store.FindTerm(key) is var stored
+        && (stored is null ? store.Status.State == IndexState.Ready : stored != IndexStore.Failed)
+        && new GetterProbe(classes, state).TermOf(store.Index, key, store.ListsNulls)
+            is not IndexStore.Failed
+                and var term
+        && term != stored
+            ? $"the index {store.Index.Name} lists it under a different value than its getter now returns. Raise the Version in its [Indexed], so that the index is filled again."
+            : null;
+}

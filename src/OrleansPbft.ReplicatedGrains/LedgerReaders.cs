@@ -1,0 +1,101 @@
+using System.Text.Json;
+using OrleansPbft.Client;
+using OrleansPbft.Core;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>Decides who may see a grain call in the ledger. No code of the application runs.</summary>
+/// <remarks>
+/// Only the directly called grain counts. Otherwise a less protected grain that the call also changed would expose the
+/// call's arguments and result.
+/// </remarks>
+internal sealed class LedgerReaders(
+    ServiceState state,
+    GrainClasses classes,
+    RoleAuthorityList authority,
+    ClusterId cluster,
+    int format
+)
+{
+    /// <summary>Arguments and results tell as much as the values in a history do, so they need the same rights.</summary>
+    private static readonly GrainData[] Rights = [GrainData.History, GrainData.State];
+
+    /// <inheritdoc cref="ILedgerAccess.MayRead"/>
+    public bool MayRead(ClientId reader, RecordedCall recorded)
+    {
+        var isOwn = recorded.Client == reader;
+        GrainCall call;
+        (string Type, string? Key) subject;
+        try
+        {
+            var signed = SignedCall.TryParse(recorded.Operation.Span);
+            isOwn |= signed?.Signer == reader;
+            call = signed?.Call ?? GrainCall.Decode(recorded.Operation.Span);
+            subject = SubjectOf(call);
+        }
+        catch (Exception malformed)
+            when (malformed is OperationRejectedException or JsonException or InvalidOperationException)
+        {
+            return isOwn; // the operation is not a valid call, so no class allows reading it
+        }
+
+        // The position follows all that the call has published, and the moment at which it may have made its grain.
+        EventPosition position = new(recorded.Sequence, recorded.Position, int.MaxValue);
+        var (type, key) = subject;
+        if (
+            new RemovalTimes(state).Find(type)?.IsAfter(recorded.Time.Microseconds, recorded.Sequence.Value) == true
+            || (key is not null && position < FindErasure(new(type, key)))
+        )
+            return false;
+        return isOwn
+            || call is { Grain: "", Call: nameof(GrainCall.Remind) }
+            || (classes.Find(call.Grain) is { } grain && Allows(grain, key, reader, position));
+    }
+
+    /// <summary>Finds the grain whose data a call has. The key is null for a read of several grains, or of an unknown type.</summary>
+    private (string Type, string? Key) SubjectOf(GrainCall call)
+    {
+        var (type, key) = call switch
+        {
+            { Grain: not "" } => (call.Grain, call.Key),
+            {
+                Call: nameof(GrainCall.GetState)
+                    or nameof(GrainCall.ReadEntries)
+                    or nameof(GrainCall.ReadHistory)
+                    or nameof(GrainCall.ReadEvents),
+                Args: [var first, var second, ..]
+            } => (ServiceJson.Decode<string?>(first.Json.Span) ?? "", ServiceJson.Decode<string?>(second.Json.Span)),
+            _ => ("", null),
+        };
+        return classes.Find(type) is { } grain
+            ? (grain.Name, key is null ? null : grain.Interface.Normalize(key))
+            : (type, null);
+    }
+
+    /// <remarks>FormatVersion 1 has left no mark, but a history begins with the call that has erased it.</remarks>
+    private EventPosition? FindErasure(GrainPath grain) =>
+        new ErasureMark(state, grain).Position
+        ?? (
+            new HistoryStore(state, grain).FindErasure() is { } entry && entry.Cluster == $"{cluster}"
+                ? new(new(entry.Sequence), entry.Operation, 0)
+                : null
+        );
+
+    private bool Allows(GrainClass grain, string? key, ClientId reader, EventPosition position)
+    {
+        var (owners, client) = (
+            new OwnerStore(state, classes, format),
+            new ClientDirectory(state, authority).Find(reader)
+        );
+        var lacking = Array.FindAll(Rights, right =>
+            !owners.FindTenures(grain, right, client, key).Any(tenure => tenure.Includes(position))
+        );
+        return lacking is []
+            || (
+                Array.TrueForAll(lacking, right => owners.AwaitsFill(grain, right, client, key))
+                    ? throw BuiltInError.Reject("owners-pending", grain.Name)
+                    : false
+            );
+    }
+}
