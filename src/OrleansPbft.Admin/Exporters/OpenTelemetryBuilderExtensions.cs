@@ -1,5 +1,6 @@
 using OpenTelemetry;
 using OpenTelemetry.Exporter;
+using OpenTelemetry.Logs;
 using OpenTelemetry.Metrics;
 using OpenTelemetry.Trace;
 using OrleansPbft.Client;
@@ -13,6 +14,7 @@ internal static class OpenTelemetryBuilderExtensions
     /// Exports the signals that the environment variables enable, over OTLP. The spans of replicas are exported
     /// separately, by <see cref="ExportSpans"/>.
     /// </summary>
+    /// <remarks>Each signal gets its own exporter, because <c>UseOtlpExporter</c> always exports all three.</remarks>
     public static IOpenTelemetryBuilder ExportProcess(
         this IOpenTelemetryBuilder builder,
         OtlpSettings settings,
@@ -21,12 +23,20 @@ internal static class OpenTelemetryBuilderExtensions
     {
         builder.ConfigureResource(resource.Describe);
         if (settings.Traces)
-            builder.WithTracing(static traces => Listen(traces, PbftTelemetry.Name));
+            builder.WithTracing(traces => Listen(traces, PbftTelemetry.Name).AddOtlpExporter(settings.ApplyToTraces));
         if (settings.Metrics)
-            builder.WithMetrics(static metrics => metrics.AddMeter(PbftTelemetry.Name).AddRuntimeInstrumentation());
+            builder.WithMetrics(metrics =>
+                metrics
+                    .AddMeter(PbftTelemetry.Name)
+                    .AddRuntimeInstrumentation()
+                    .AddOtlpExporter(settings.ApplyToMetrics)
+            );
         if (settings.Logs)
-            builder.WithLogging(configureBuilder: null, static logs => logs.IncludeFormattedMessage = true);
-        return builder.UseOtlpExporter();
+            builder.WithLogging(
+                logs => logs.AddOtlpExporter(settings.ApplyToLogs),
+                static logs => logs.IncludeFormattedMessage = true
+            );
+        return builder;
     }
 
     /// <summary>Exports the spans of one source with a resource of its own.</summary>
@@ -34,8 +44,15 @@ internal static class OpenTelemetryBuilderExtensions
     /// A builder for this source alone, because everything that a builder exports has the same resource.
     /// </param>
     /// <param name="source">The source of a replica.</param>
-    public static void ExportSpans(this IOpenTelemetryBuilder builder, string source, TelemetryResource resource) =>
-        builder.ConfigureResource(resource.Describe).WithTracing(traces => Listen(traces, source)).UseOtlpExporter();
+    public static void ExportSpans(
+        this IOpenTelemetryBuilder builder,
+        OtlpSettings settings,
+        string source,
+        TelemetryResource resource
+    ) =>
+        builder
+            .ConfigureResource(resource.Describe)
+            .WithTracing(traces => Listen(traces, source).AddOtlpExporter(settings.ApplyToTraces));
 
     /// <summary>Prints the spans of all grains with the console exporter, in the order in which they are written.</summary>
     /// <remarks>There is no resource, because the exporter would repeat it for each span. Spans name their replicas.</remarks>

@@ -1,10 +1,12 @@
+using System.Globalization;
 using Microsoft.Extensions.Configuration;
+using OpenTelemetry.Exporter;
 
 namespace OrleansPbft.Admin;
 
 /// <summary>
 /// Reads OpenTelemetry's standard environment variables to decide which signals are exported over OTLP, and validates
-/// the endpoints and protocols. The exporter reads all other variables itself.
+/// the endpoints and protocols. The exporter reads the variables that are common to all signals itself.
 /// </summary>
 internal sealed class OtlpSettings
 {
@@ -16,10 +18,12 @@ internal sealed class OtlpSettings
     private static readonly string[] Protocols = ["grpc", "http/protobuf"];
 
     private readonly List<string> _problems = [];
+    private readonly IConfiguration _configuration;
 
     /// <summary>Reads and checks the settings. The configuration must include the environment variables.</summary>
     public OtlpSettings(IConfiguration configuration)
     {
+        _configuration = configuration;
         CheckEndpoint(configuration, Endpoint);
         CheckProtocol(configuration, $"{Prefix}PROTOCOL");
         foreach (var signal in Signals)
@@ -54,6 +58,29 @@ internal sealed class OtlpSettings
     /// An error message for each invalid variable. The exporter itself would silently ignore such variables.
     /// </summary>
     public IReadOnlyList<string> Problems => _problems;
+
+    public void ApplyToTraces(OtlpExporterOptions exporter) => Apply(Signals[0], exporter);
+
+    public void ApplyToMetrics(OtlpExporterOptions exporter) => Apply(Signals[1], exporter);
+
+    public void ApplyToLogs(OtlpExporterOptions exporter) => Apply(Signals[2], exporter);
+
+    /// <summary>Applies the variables of one signal, which <c>AddOtlpExporter</c> does not read.</summary>
+    private void Apply(string signal, OtlpExporterOptions exporter)
+    {
+        if (Get("ENDPOINT") is { } endpoint)
+            exporter.Endpoint = new(endpoint);
+        if (Get("PROTOCOL") is { } protocol)
+            exporter.Protocol = protocol == "grpc" ? OtlpExportProtocol.Grpc : OtlpExportProtocol.HttpProtobuf;
+        if (Get("HEADERS") is { } headers)
+            exporter.Headers = headers;
+        if (int.TryParse(Get("TIMEOUT"), CultureInfo.InvariantCulture, out var milliseconds))
+            exporter.TimeoutMilliseconds = milliseconds;
+        if (Enum.TryParse<OtlpExportCompression>(Get("COMPRESSION"), ignoreCase: true, out var compression))
+            exporter.Compression = compression;
+
+        string? Get(string name) => _configuration[$"{Prefix}{signal}_{name}"] is { Length: > 0 } value ? value : null;
+    }
 
     private static bool IsWanted(IConfiguration configuration, string signal) =>
         configuration[$"OTEL_{signal}_EXPORTER"] != "none"

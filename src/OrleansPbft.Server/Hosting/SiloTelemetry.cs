@@ -54,7 +54,7 @@ internal sealed class SiloTelemetry(
             foreach (var replica in epochs.Cluster.Hosted)
             {
                 var (source, own) = (PbftTelemetry.SourceOf(replica).Name, resource.OfReplica(replica.Index));
-                _exports.Add(TelemetryExport.Start(configuration, spans => spans.ExportSpans(source, own)));
+                _exports.Add(TelemetryExport.Start(configuration, spans => spans.ExportSpans(otlp, source, own)));
             }
         }
 

@@ -5,7 +5,10 @@ using System.Text;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using OpenTelemetry.Logs;
+using OpenTelemetry.Metrics;
 using OpenTelemetry.Resources;
+using OpenTelemetry.Trace;
 using OrleansPbft.Client;
 using OrleansPbft.Tests;
 
@@ -26,6 +29,12 @@ public sealed class TelemetryExportTests : IDisposable
         LogLevel.Information,
         new(1),
         "last record of {Number}"
+    );
+
+    private static readonly ActivityContext Sampled = new(
+        ActivityTraceId.CreateRandom(),
+        ActivitySpanId.CreateRandom(),
+        ActivityTraceFlags.Recorded
     );
 
     private readonly double? _before = TraceSampling.Ratio;
@@ -76,6 +85,59 @@ public sealed class TelemetryExportTests : IDisposable
             Assert.Contains("named-by-the-environment", body, StringComparison.Ordinal);
             Assert.Contains("cafe/alice", body, StringComparison.Ordinal);
         });
+    }
+
+    [Theory]
+    [InlineData("/v1/metrics /v1/traces", OtlpSettings.Endpoint, "", "OTEL_LOGS_EXPORTER")]
+    [InlineData("/v1/logs /v1/traces", OtlpSettings.Endpoint, "", "OTEL_METRICS_EXPORTER")]
+    [InlineData("/v1/logs /v1/metrics", OtlpSettings.Endpoint, "", "OTEL_TRACES_EXPORTER")]
+    [InlineData("/spans", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "/spans", "OTHER")]
+    [InlineData("/numbers", "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", "/numbers", "OTHER")]
+    [InlineData("/lines", "OTEL_EXPORTER_OTLP_LOGS_ENDPOINT", "/lines", "OTHER")]
+    public async Task Only_the_wanted_signals_have_an_exporter_and_each_uses_its_own_variables(
+        string paths,
+        string endpoint,
+        string path,
+        string none
+    )
+    {
+        using var receiver = new HttpListener();
+        string[] own = ["TRACES", "METRICS", "LOGS"];
+        var variables = Variables.Of([
+            endpoint,
+            Listen(receiver) + path,
+            none,
+            "none",
+            .. own.SelectMany(static signal =>
+                new[]
+                {
+                    $"OTEL_EXPORTER_OTLP_{signal}_PROTOCOL",
+                    "http/protobuf",
+                    $"OTEL_EXPORTER_OTLP_{signal}_HEADERS",
+                    "tenant=bank",
+                }
+            ),
+        ]);
+        var services = new ServiceCollection().AddSingleton(variables).AddLogging();
+        services.AddOpenTelemetry().ExportProcess(new(variables), new("test"));
+        await using var provider = services.BuildServiceProvider();
+        var expected = paths.Split(' ');
+        Func<int, bool>?[] flushes =
+        [
+            provider.GetService<TracerProvider>() is { } traces ? traces.Shutdown : null,
+            provider.GetService<MeterProvider>() is { } metrics ? metrics.Shutdown : null,
+            provider.GetService<LoggerProvider>() is { } logs ? logs.Shutdown : null,
+        ];
+        // Checked before there is any data, which an unwanted exporter would send to OpenTelemetry's default address.
+        Assert.Equal(expected.Length, flushes.Count(static flush => flush is not null));
+        var received = ReceiveAsync(receiver, expected.Length, tenant: "bank");
+
+        using (PbftTelemetry.Source.StartActivity("span", ActivityKind.Internal, Sampled))
+            ClientMetrics.OnRetransmitted();
+        Say(provider.GetRequiredService<ILoggerFactory>().CreateLogger("x"), 1, null);
+        await Task.WhenAll(flushes.Select(static flush => Task.Run(() => flush?.Invoke(Timeout.Infinite)))).InTime();
+
+        Assert.Equal(expected, (await received.InTime()).Keys.Order(StringComparer.Ordinal));
     }
 
     /// <summary>
@@ -212,7 +274,11 @@ public sealed class TelemetryExportTests : IDisposable
         return address;
     }
 
-    private static async Task<Dictionary<string, string>> ReceiveAsync(HttpListener receiver, int exports)
+    private static async Task<Dictionary<string, string>> ReceiveAsync(
+        HttpListener receiver,
+        int exports,
+        string? tenant = null
+    )
     {
         var bodies = new Dictionary<string, string>(StringComparer.Ordinal);
         while (bodies.Count < exports)
@@ -221,6 +287,7 @@ public sealed class TelemetryExportTests : IDisposable
             using var reader = new StreamReader(context.Request.InputStream, Encoding.Latin1);
             bodies[context.Request.Url!.AbsolutePath] = await reader.ReadToEndAsync();
             context.Response.Close();
+            Assert.Equal(tenant, context.Request.Headers["tenant"]);
         }
 
         return bodies;
