@@ -47,7 +47,11 @@ internal static class SiloSupervisor
         using var terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, OnSignal);
         using var quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, OnSignal);
         using var held = await LockAsync(folder);
-        await using var file = SiloFolder.OpenShared(folder.LogFile, FileMode.Create, FileAccess.Write);
+        await using var file = SiloFolder.OpenShared(
+            PrivateFiles.CreateIfMissing(folder.LogFile),
+            FileMode.Create,
+            FileAccess.Write
+        );
         var log = new SiloLog(file);
         try
         {

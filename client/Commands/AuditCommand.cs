@@ -23,7 +23,7 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
             var (root, pause) = (parse.GetRequiredValue(path), parse.GetInterval(interval));
             var client = await context.ConnectAsync(parse, cancelled);
             _ = new LedgerClient(client); // refuses a cluster without a ledger, before anything is written
-            root.Create();
+            PrivateFiles.CreateDirectory(root.FullName);
             using var held = FileLock.TryAcquire(Path.Combine(root.FullName, "lock"))
                 ?? throw new IOException($"Another audit uses {root}.");
             await context.OnAnsweredAsync();

@@ -276,7 +276,7 @@ internal static class LedgerCommands
         CancellationToken cancelled
     )
     {
-        folder.Create();
+        PrivateFiles.CreateDirectory(folder.FullName);
         foreach (var entry in entries)
         {
             io.ShowProgress($"the receipt of entry {entry.Index} ...");

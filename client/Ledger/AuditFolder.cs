@@ -305,7 +305,8 @@ internal sealed class AuditFolder : MerkleLog
     private static void Write(string path, ReadOnlyMemory<byte> bytes)
     {
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        FileSync.Replace(path, file => file.Write(bytes.Span));
+        // These files have only hashes. They follow the rights of the folder, whose owner may publish it.
+        FileSync.ReplacePublic(path, file => file.Write(bytes.Span));
     }
 
     /// <summary>Writes a number as groups of three digits, all but the last with an x: x001/x234/067.</summary>

@@ -12,8 +12,6 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
     /// <summary>The longest line that is kept.</summary>
     public const int MaxLineLength = 2000;
 
-    private const UnixFileMode OwnersFile = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-
     private string? _path = path;
 
     /// <summary>
@@ -39,7 +37,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
             if (!File.Exists(file))
                 return;
             if (!OperatingSystem.IsWindows())
-                File.SetUnixFileMode(file, OwnersFile);
+                File.SetUnixFileMode(file, PrivateFiles.OwnerOnly);
             var lines = 0;
             var newest = new Queue<string>();
             foreach (var line in File.ReadLines(file))
@@ -88,18 +86,8 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         FileSharing.Replace(temporary, file);
     }
 
-    private static FileStream Open(string file, FileMode mode)
-    {
-        var options = new FileStreamOptions
-        {
-            Mode = mode,
-            Access = FileAccess.Write,
-            Share = FileShare.ReadWrite | FileShare.Delete,
-        };
-        if (!OperatingSystem.IsWindows())
-            options.UnixCreateMode = OwnersFile;
-        return new(file, options);
-    }
+    private static FileStream Open(string file, FileMode mode) =>
+        new(PrivateFiles.CreateIfMissing(file), mode, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
 
     private void Try(Action<string> attempt)
     {

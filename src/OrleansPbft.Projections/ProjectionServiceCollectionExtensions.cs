@@ -19,7 +19,7 @@ public static class ProjectionServiceCollectionExtensions
     /// <param name="map">Chooses which fields, states and collections of the grains become database rows.</param>
     /// <param name="database">
     /// Chooses the database, whose tables your migrations create. Null for SQLite in <c>CONTEXT.db</c> in the working
-    /// directory, which is created if it is missing.
+    /// directory, which is created as a private file if it is missing.
     /// </param>
     /// <typeparam name="TContext">
     /// A context with a <c>DbSet</c> for each row class, and a <c>DbSet</c> of <see cref="ProjectionPosition"/>.

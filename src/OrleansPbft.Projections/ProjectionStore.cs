@@ -5,6 +5,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Storage;
 using Microsoft.Extensions.Logging;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Projections;
 
@@ -44,8 +45,13 @@ internal sealed class ProjectionStore(
                 .SelectMany(mapping => database.Model.FindEntityType(mapping.RowType)!.GetTableMappings())
                 .Select(mapped => sql.DelimitIdentifier(mapped.Table.Name, mapped.Table.Schema)),
         ];
-        if (createsTables)
-            await database.Database.EnsureCreatedAsync(stop);
+        if (!createsTables)
+            return;
+        // SQLite would let everybody read a new file, and gives its log the rights of the file. Entity Framework turns
+        // that log on only if it creates the file itself.
+        PrivateFiles.CreateIfMissing(database.Database.GetDbConnection().DataSource);
+        await database.Database.ExecuteSqlRawAsync("PRAGMA journal_mode = 'wal'", stop);
+        await database.Database.EnsureCreatedAsync(stop);
     }
 
     public async Task<ProjectionPosition?> LoadAsync(CancellationToken stop)

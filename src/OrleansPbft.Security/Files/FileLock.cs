@@ -34,7 +34,10 @@ internal static class FileLock
         try
         {
             var mode = access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate;
-            return new(path, mode, access, share, bufferSize: 0);
+            var options = new FileStreamOptions { Mode = mode, Access = access, Share = share, BufferSize = 0 };
+            if (mode != FileMode.Open && !OperatingSystem.IsWindows())
+                options.UnixCreateMode = PrivateFiles.OwnerOnly; // whoever can read a file can also lock it
+            return new(path, options);
         }
         catch (IOException failure) when (failure.HResult == SharingViolation)
         {

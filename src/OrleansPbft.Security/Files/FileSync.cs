@@ -18,14 +18,21 @@ internal static partial class FileSync
     private const FileOptions BackupSemantics = (FileOptions)0x02000000; // lets Windows open a directory
 
     /// <summary>
-    /// Writes a file that is not secret, and makes it durable. A crash leaves either the old file or the new file.
+    /// Writes a private file, and makes it durable. A crash leaves either the old file or the new file.
     /// </summary>
-    public static void Replace(string path, Action<Stream> write)
+    public static void Replace(string path, Action<Stream> write) =>
+        Replace(path, write, static unfinished => PrivateFiles.Create(unfinished));
+
+    /// <summary>Likewise, for a file without data that another account may have to read.</summary>
+    public static void ReplacePublic(string path, Action<Stream> write) =>
+        Replace(path, write, static unfinished => new(unfinished, FileMode.CreateNew, FileAccess.Write));
+
+    private static void Replace(string path, Action<Stream> write, Func<string, FileStream> create)
     {
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
         try
         {
-            using (var file = new FileStream(unfinished, FileMode.CreateNew, FileAccess.Write))
+            using (var file = create(unfinished))
             {
                 write(file);
                 file.Flush();

@@ -11,18 +11,43 @@ namespace OrleansPbft.Security;
 /// </remarks>
 internal static class PrivateFiles
 {
-    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+    public const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
 
     /// <summary>Creates a new file, and opens it for reading and writing.</summary>
     /// <exception cref="IOException">The file exists, or cannot be created.</exception>
-    public static FileStream Create(string path, FileOptions flags = FileOptions.None)
+    public static FileStream Create(string path, FileOptions flags = FileOptions.None, FileShare share = FileShare.Read)
     {
-        var options = new FileStreamOptions { Access = FileAccess.ReadWrite, Options = flags };
+        var options = new FileStreamOptions
+        {
+            Access = FileAccess.ReadWrite,
+            Options = flags,
+            Share = share,
+        };
         if (OperatingSystem.IsWindows())
             CreateWindowsFile(path);
         else
             (options.Mode, options.UnixCreateMode) = (FileMode.CreateNew, OwnerOnly);
         return new(path, options);
+    }
+
+    /// <summary>
+    /// Creates an empty file unless it exists, for code that would create it with the default rights. An existing file
+    /// keeps its rights.
+    /// </summary>
+    /// <returns><paramref name="path"/>.</returns>
+    public static string CreateIfMissing(string path)
+    {
+        try
+        {
+            if (!File.Exists(path))
+                Create(path, share: FileShare.ReadWrite | FileShare.Delete).Dispose();
+        }
+        catch (IOException) when (File.Exists(path))
+        {
+            // Another process was first.
+        }
+
+        return path;
     }
 
     /// <summary>Creates a directory and its missing parents. An existing directory keeps its rights.</summary>

@@ -126,7 +126,8 @@ internal static class LocalKeys
         var unfinished = folder + ".new";
         if (Directory.Exists(unfinished))
             Directory.Delete(unfinished, recursive: true);
-        Directory.CreateDirectory(unfinished);
+        new DirectoryStorage(Path.GetDirectoryName(folder)!).MakeDirectory();
+        PrivateFiles.CreateDirectory(unfinished);
         for (var i = 0; i < replicas; i++)
         {
             using var key = KeyPair.Create();

@@ -1,5 +1,6 @@
 using Microsoft.Win32.SafeHandles;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -17,7 +18,11 @@ internal sealed class CrashMarker(string path) : IDisposable
 {
     private const int RegionBytes = 4096; // the names of a class, a method and a user take up to 1 KiB each
 
-    private readonly SafeFileHandle _file = File.OpenHandle(path, FileMode.OpenOrCreate, FileAccess.ReadWrite);
+    private readonly SafeFileHandle _file = File.OpenHandle(
+        PrivateFiles.CreateIfMissing(path),
+        FileMode.Open,
+        FileAccess.ReadWrite
+    );
     private readonly BinaryWriter _writer = new(new MemoryStream());
 
     /// <param name="place">Below <see cref="ServiceThread.MaxAbandonedReads"/>.</param>

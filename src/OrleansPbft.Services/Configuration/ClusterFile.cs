@@ -155,7 +155,7 @@ internal sealed class ClusterFile
     public string ToJson() => _json ??= EpochJson.Indent(ToContent(), EpochJson.Default.ClusterFileContent);
 
     /// <summary>Saves the file, replacing any existing file at the path.</summary>
-    public void Save(string path) => FileSync.Replace(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
+    public void Save(string path) => FileSync.ReplacePublic(path, file => file.Write(Encoding.UTF8.GetBytes(ToJson())));
 
     /// <summary>
     /// Synchronizes with an untrusted copy on disk. If the copy is newer, its additional certificates are verified and

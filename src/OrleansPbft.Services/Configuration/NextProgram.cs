@@ -52,7 +52,7 @@ internal static class NextProgram
                 .FirstOrDefault(Removal.BlocksCalls);
 
     public static void Save(string folder, IReadOnlyDictionary<string, string> program) =>
-        FileSync.Replace(Path.Combine(folder, ConfigFolder.NextProgram), file =>
+        FileSync.ReplacePublic(Path.Combine(folder, ConfigFolder.NextProgram), file =>
             file.Write(
                 Encoding.UTF8.GetBytes(
                     EpochJson.Indent(ConfigurationChanges.Of(program), EpochJson.Default.ConfigurationChanges)

@@ -21,13 +21,11 @@ internal sealed class DirectoryFile(SafeFileHandle handle, string path) : IJourn
 
     /// <summary>
     /// Creates a file that only its owner can read, because the file may contain a private key or clients' data.
-    /// On Windows the file inherits the rights of its directory.
     /// </summary>
     public static IJournalFile Create(string path)
     {
+        PrivateFiles.CreateIfMissing(path);
         var handle = File.OpenHandle(path, FileMode.Create, FileAccess.ReadWrite, FileShare.Read | FileShare.Delete);
-        if (!OperatingSystem.IsWindows())
-            File.SetUnixFileMode(handle, UnixFileMode.UserRead | UnixFileMode.UserWrite);
         return new DirectoryFile(handle, path);
     }
 

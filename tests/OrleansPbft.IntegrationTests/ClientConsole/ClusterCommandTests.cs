@@ -42,6 +42,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         Assert.Empty(JsonFields.Problems("cluster stop", stop.Json));
         Assert.Equal(["replica-0"], Names(stop, "stopped"));
         Assert.True(silo.HasExited);
+        OtherAccounts.AssertCannotRead(Silo(0).LogFile);
+        OtherAccounts.AssertCannotRead(Path.Combine(Folder, "launch.json"));
         Assert.Equal(
             [$"Serving. --config {Silo(0).FullName}", "bye", "The silo ended with exit code 0"],
             Silo(0).ReadLog()

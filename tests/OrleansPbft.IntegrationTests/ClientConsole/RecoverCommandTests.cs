@@ -64,6 +64,7 @@ public sealed class RecoverCommandTests : IDisposable
         var run = await RecoverAsync("new", "--reset-time", "2020-01-31T12:00Z");
 
         Assert.Equal("", run.Errors);
+        OtherAccounts.AssertCannotRead(PathOf($"new/{ConfigFolder.RecoveredState}"));
         using var start = BackupFile.Open(PathOf($"new/{ConfigFolder.RecoveredState}"), isCertified: false);
         Assert.Equal(7, start.Cluster.Current.Options.LedgerMiB);
         Assert.Contains(start.State.Header.Tables, static table => table.Name == ILedger.TableName);

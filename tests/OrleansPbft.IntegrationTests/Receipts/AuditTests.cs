@@ -35,6 +35,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             var size = await AuditAsync(silo);
 
             Assert.True(size > last);
+            OtherAccounts.AssertCannotRead(_folder);
             var tiles = Path.Combine(_folder, "tile");
             Assert.Equal(
                 PathsOf("0", size).Concat(PathsOf("1", size / 256)).Concat(PathsOf("entries", size)),

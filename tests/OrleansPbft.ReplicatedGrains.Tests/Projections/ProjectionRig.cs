@@ -80,7 +80,9 @@ internal sealed class ProjectionRig : IAsyncDisposable
                 projection.Version = version;
                 (map ?? MapPantries)(projection);
             },
-            options => _database!(interceptor is null ? options : options.AddInterceptors(interceptor))
+            _database is null
+                ? null
+                : options => _database(interceptor is null ? options : options.AddInterceptors(interceptor))
         );
         var host = builder.Build();
         _hosts.Add(host);

@@ -3,6 +3,7 @@ using System.Diagnostics.Metrics;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Data.Sqlite;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.EntityFrameworkCore.Diagnostics;
 using Microsoft.Extensions.DependencyInjection;
@@ -33,6 +34,27 @@ public sealed class ProjectionTests : IAsyncDisposable
     private int Items => _rig.Query(static database => database.Items.Count());
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
+
+    [Fact]
+    public async Task The_default_database_and_its_log_are_private()
+    {
+        const string Database = $"{nameof(Stock)}.db";
+        await GrainOf("a").Label("secret");
+        try
+        {
+            await WaitAsync(await _rig.StartAsync());
+
+            OtherAccounts.AssertCannotRead(Database);
+            OtherAccounts.AssertCannotRead($"{Database}-wal");
+        }
+        finally
+        {
+            await _rig.StopAllAsync();
+            using var connection = new SqliteConnection($"Data Source={Database}");
+            SqliteConnection.ClearPool(connection);
+            File.Delete(Database);
+        }
+    }
 
     [Fact]
     public async Task A_projection_and_its_readers_wait_for_a_migration()
