@@ -1,5 +1,5 @@
 // Starts four silos that are one Orleans cluster, with a replica on each, and the Aspire dashboard. Ctrl-C stops all of
-// them.
+// them. For a silo's own dashboard, the console's 'status dashboard' prints a link.
 const int Replicas = 4;
 const int FirstPort = 5080; // where the console looks for a silo
 

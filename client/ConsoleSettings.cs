@@ -25,8 +25,8 @@ internal sealed class ConsoleSettings
     public string? Folder => Get(FolderKey);
 
     /// <summary>
-    /// The operator's bearer token for the silo's HTTP API, which must equal the silo's setting <c>Pbft:Http:Token</c>;
-    /// null if none is set.
+    /// An operator's token, or one that reaches only the client port; null to use those that a silo of this account has
+    /// made.
     /// </summary>
     public string? Token => Get(TokenKey);
 

@@ -94,6 +94,7 @@ new_cluster() {
   mkdir -p "$work/${2:-$1}/callers"
   cd "$work/${2:-$1}" || return
   export HARBOUR_GATE=$PWD/gate
+  unset Pbft__Client__OpenAccess # each cluster begins with the defaults
   authority="domain=port keys=$(pbft keys id callers/authority.pem) roles=clerk"
   case $kind in
     local) route=(--Endpoints "$(endpoint_of replica-0)") ;;

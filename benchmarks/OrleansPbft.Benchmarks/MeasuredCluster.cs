@@ -287,6 +287,14 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         }
     }
 
-    private Task<JsonElement> StatusAsync(int replica) =>
-        _http.GetFromJsonAsync<JsonElement>(new Uri(EndpointOf(replica), $"v1/replicas/{replica}"));
+    private async Task<JsonElement> StatusAsync(int replica)
+    {
+        using var request = Client.SiloHttp.CreateRequest(
+            HttpMethod.Get,
+            EndpointOf(replica),
+            $"v1/replicas/{replica}"
+        );
+        using var response = await _http.SendAsync(request);
+        return await response.EnsureSuccessStatusCode().Content.ReadFromJsonAsync<JsonElement>();
+    }
 }

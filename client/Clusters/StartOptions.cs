@@ -38,7 +38,7 @@ internal sealed class StartOptions
         _settings = command.AddOption<string[]>(
             "--setting",
             "name=value",
-            "A setting for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
+            "A setting of OrleansPbft for every silo, such as Pbft:FaultInjection:Enabled=true. It can be repeated."
         );
         (_replicas, _port, _httpPort) = KeysCommand.AddLayout(command);
         _founding = new(command, isTrial: true);
@@ -130,14 +130,22 @@ internal sealed class StartOptions
 
     private ProjectDefaults DefaultsOf(ParseResult parse) => ProjectDefaults.Load(parse.GetValue(_project));
 
-    private static string RequireSetting(string setting) =>
-        setting.StartsWith("Pbft:Http:Token=", StringComparison.OrdinalIgnoreCase)
-        || setting.StartsWith("Pbft:Http:ApplicationToken=", StringComparison.OrdinalIgnoreCase)
+    /// <summary>Admits only settings that are known not to be secret, because all users can read a command line.</summary>
+    private static string RequireSetting(string setting)
+    {
+        if (setting.Split('=', 2) is not [{ Length: > 0 } name, _] || name.StartsWith('-'))
+            throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:StateCacheMiB=256.");
+        string[] roots = ["Pbft", "Urls", "Logging", "Environment", "ShutdownTimeoutSeconds"];
+        if (!roots.Contains(name.Split(':')[0], StringComparer.OrdinalIgnoreCase))
+            throw new UsageException(
+                $"{name} is not a setting of OrleansPbft, whose names begin with Pbft:. If it is your silo's own, put it into the variable {name.Replace(":", "__", StringComparison.Ordinal)} or into each member's appsettings.json, because every user of this machine can read a command line."
+            );
+        return name.EndsWith("Token", StringComparison.OrdinalIgnoreCase)
             ? throw new UsageException(
-                "Every user of this machine could read the token in the silos' command lines. Put it into a private file 'token' or 'application-token' in each member's folder, or into the variable Pbft__Http__Token or Pbft__Http__ApplicationToken."
+                $"Every user of this machine could read the token in the silos' command lines. Put it into the variable {name.Replace(":", "__", StringComparison.Ordinal)}, or into its file in each member's folder."
             )
-        : setting.IndexOf('=', StringComparison.Ordinal) > 0 && !setting.StartsWith('-') ? setting
-        : throw new UsageException($"'{setting}' is not a setting. Write --setting Pbft:StateCacheMiB=256.");
+            : setting;
+    }
 
     // Reads the tokens after -- directly. The parser ignores the position of --, and would take the first word of the
     // silo's command for the folder.

@@ -167,6 +167,11 @@ internal static class ClusterCommand
             services.Contains(nameof(KeyValueStore)) ? "put greeting hello"
             : services.Contains(GrainCall.Service) ? "call"
             : "status";
-        return [$"To stop: {cluster.CommandTo("stop")}", $"Try: {LaunchCommands.Console} {target} {example}"];
+        return
+        [
+            $"To sign in to a dashboard: {LaunchCommands.Console} --endpoint {running[0].Endpoint} status dashboard",
+            $"To stop: {cluster.CommandTo("stop")}",
+            $"Try: {LaunchCommands.Console} {target} {example}",
+        ];
     }
 }

@@ -8,6 +8,7 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>The options that every command has.</summary>
 internal sealed class GlobalOptions(TextWriter notices)
 {
+    private readonly string? _token = SiloHttp.Token; // of the settings: a folder's token is only for that member's silo
     private readonly Option<bool> _json = Create<bool>("--json", null, "Answer in JSON, errors included.");
     private readonly Option<string?> _endpoint = Create<string?>(
         "--endpoint",
@@ -64,6 +65,7 @@ internal sealed class GlobalOptions(TextWriter notices)
             new()
             {
                 Endpoints = [.. silos.Select(static silo => AddressOf(silo))],
+                Token = folder is null ? _token : null,
                 Folder = folder,
                 KeyFile = ValueOf(parse, _key),
             }

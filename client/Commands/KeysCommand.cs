@@ -30,6 +30,7 @@ internal static class KeysCommand
             CreateAllow(context),
             CreateRemove(context),
             CreateList(context),
+            AccessCommands.CreateToken(context),
         };
 
     private static Command CreateInit(CommandContext context)

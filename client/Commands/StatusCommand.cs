@@ -13,6 +13,7 @@ internal static class StatusCommand
             EventsCommand.Create(context),
             PhasesCommand.Create(context),
             LogCommand.Create(context),
+            AccessCommands.CreateDashboard(context),
         };
         var watch = command.AddFlag("--watch", "Update it until Ctrl-C. Without a terminal, print each change.");
         var interval = command.AddInterval();

@@ -18,15 +18,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
     /// The path of the history file in the user's state directory, such as ~/.local/state; null if there is no such
     /// directory.
     /// </summary>
-    public static string? DefaultPath(Func<string, string?> environment)
-    {
-        var folder =
-            environment("XDG_STATE_HOME") is { } state && Path.IsPathRooted(state) ? state
-            : OperatingSystem.IsWindows() ? Environment.GetFolderPath(Environment.SpecialFolder.LocalApplicationData)
-            : environment("HOME") is { } home && Path.IsPathRooted(home) ? Path.Combine(home, ".local", "state")
-            : "";
-        return folder.Length == 0 ? null : Path.Combine(folder, "orleans-pbft", "history");
-    }
+    public static string? DefaultPath(Func<string, string?> environment) => StateFolder.PathOf("history", environment);
 
     /// <summary>Loads the newest lines that were typed in earlier runs of the console.</summary>
     public LineHistory Load()

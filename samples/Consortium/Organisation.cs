@@ -28,9 +28,10 @@ internal sealed class Organisation(string domain, PbftClient authority, PbftClie
     }
 
     /// <summary>Lets the dashboard's forms call for users who have no key.</summary>
-    public async Task EnrollDashboardAsync(string address, string[] rolesOfUsers)
+    public async Task EnrollDashboardAsync(string address, string? token, string[] rolesOfUsers)
     {
         using var http = new HttpClient(new SocketsHttpHandler { UseProxy = false });
+        http.DefaultRequestHeaders.Authorization = new("Bearer", token);
         var caller = await http.GetFromJsonAsync<JsonNode>($"{address}/v1/grains/caller");
         var consent = KeyConsent.Parse((string)caller!["consents"]![domain]!);
         await authority.EnrollClientAsync(consent, $"silo@{domain}", []);

@@ -18,8 +18,12 @@ using var galleryKey = KeyPair.Create();
 using var bankKey = KeyPair.Create();
 try
 {
-    using var replicas = await new HostBuilder().ConfigureLogging(LogErrors).UseOrleans(AddReplicas).StartAsync();
-    await RunMarketAsync(replicas.Services.GetRequiredService<IClusterClient>());
+    using var replicas = await new HostBuilder()
+        .ConfigureHostConfiguration(static silo => silo.AddEnvironmentVariables())
+        .ConfigureLogging(LogErrors)
+        .UseOrleans(AddReplicas)
+        .StartAsync();
+    await RunMarketAsync(replicas.Services);
     await replicas.StopAsync();
     return 0;
 }
@@ -54,11 +58,12 @@ void AddReplicas(ISiloBuilder silo) =>
         })
         .AddPbftEndpoints(dashboard);
 
-async Task RunMarketAsync(IClusterClient orleans)
+async Task RunMarketAsync(IServiceProvider silo)
 {
+    var orleans = silo.GetRequiredService<IClusterClient>();
     await using var gallery = await Organisation.ConnectAsync("gallery", galleryKey, orleans);
     await using var bank = await Organisation.ConnectAsync("bank", bankKey, orleans);
-    await gallery.EnrollDashboardAsync(dashboard, ["minter", "registrar"]);
+    await gallery.EnrollDashboardAsync(dashboard, PbftEndpoints.GetOperatorToken(silo), ["minter", "registrar"]);
     await Seed.CreateAsync(gallery, bank);
 
     var builder = WebApplication.CreateBuilder(
@@ -69,7 +74,6 @@ async Task RunMarketAsync(IClusterClient orleans)
     await using var app = builder.Build();
     MapRoutes(app, [gallery, bank]);
     await app.StartAsync();
-    Console.WriteLine($"The replicas' dashboard is at {dashboard}");
     Console.WriteLine($"The market is at {app.Urls.First()}");
     await app.WaitForShutdownAsync();
 }

@@ -18,6 +18,17 @@ public sealed record PbftClientOptions
     public IReadOnlyList<Uri> Endpoints { get; set; } = [];
 
     /// <summary>
+    /// The token with which the silos at <see cref="Endpoints"/> admit clients: a line of their file
+    /// <c>client-token</c>, or of their setting <c>Pbft:Http:ClientToken</c>.
+    /// </summary>
+    /// <value>Null by default. A client needs none for a silo that its own account runs on the same machine.</value>
+    public string? Token
+    {
+        get;
+        set => field = value?.Trim() is { Length: > 0 } token ? token : null;
+    }
+
+    /// <summary>
     /// The client folder that <c>pbft keys init</c> or <c>pbft keys client</c> has created. It contains the client's
     /// key, and the cluster file with the replicas' keys and addresses. A federation needs this option.
     /// </summary>
@@ -105,6 +116,10 @@ public sealed record PbftClientOptions
     /// <summary>Lets the client's host refuse the grain calls that have ids; null to send all calls.</summary>
     internal ICallIdGuard? CallIds { get; init; }
 
+    /// <summary>Names the cluster and the key's file. The text has no secret, so it may be logged.</summary>
+    public override string ToString() =>
+        $"Endpoints = {string.Join(' ', Endpoints)}, Folder = {Folder}, KeyFile = {KeyFile}";
+
     /// <summary>Validates the options, and returns an error message for each problem.</summary>
     internal IReadOnlyList<string> Problems()
     {
@@ -127,6 +142,8 @@ public sealed record PbftClientOptions
         Require(Key is null || KeyFile is null, "Set either Key or KeyFile, and not both.");
         Require(Endpoints is [] || Folder is null, "Set either Endpoints or Folder, and not both.");
         Require(Endpoints is [] || Gateway is null, "With UseOrleans, leave Endpoints empty.");
+        Require(Token is null || Endpoints is not [], "Only the silos at Endpoints take a Token, so leave it out.");
+        Require(Token?.AsSpan().ContainsAnyExceptInRange('!', '~') != true, "Token must be one token, without a name.");
         Require(Cluster is null || Folder is null, "The Folder describes the cluster, so leave Cluster out.");
         return problems;
 

@@ -250,4 +250,11 @@ internal static partial class Log
 
     [LoggerMessage(1476, LogLevel.Error, "No operator is admitted until you correct {Path}. {Problem}")]
     public static partial void TokensUnusable(this ILogger log, string path, string problem);
+
+    [LoggerMessage(
+        1477,
+        LogLevel.Warning,
+        "The programs of this account cannot find the silo's token. Set XDG_STATE_HOME to a writable folder, or set Pbft:Http:Token. {Problem}"
+    )]
+    public static partial void TokensNotPublished(this ILogger log, string problem);
 }

@@ -6,14 +6,34 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>
-/// Tests access to the HTTP API. If a token is configured, callers must present it. Otherwise any caller on the same
-/// machine is allowed, except web pages of other sites.
+/// Tests access to the HTTP API of the stock silo. Unless a test says otherwise, the silo has open access, which admits
+/// any caller on the same machine except web pages of other sites, until a token is configured.
 /// </summary>
 public sealed class AccessTests(SharedSilos silos)
 {
     internal const string Token = "a-token-for-tests-0123456789";
     internal const string Elsewhere = "--Urls=http://0.0.0.0:0";
     private const string KnownHost = "--Pbft:Http:Hosts=silo.example";
+
+    [Fact]
+    public async Task By_default_only_the_console_of_the_same_account_gets_in_and_the_output_has_no_secret()
+    {
+        var silo = await silos.GetAsync(TestHost.DefaultAccess);
+        await using var console = ProgramProcess.Start("Client", ["--endpoint", $"{silo.Address}"]);
+
+        await console.TypeAsync("put token mine\nstatus\nkeys token\n"u8.ToArray());
+
+        Assert.Equal((0, ""), (await console.ExitAsync(), console.Errors));
+        var token = console.Output.TrimEnd().Split('\n')[^1];
+        Assert.Equal(
+            (200, null),
+            await AskAsync(silo, silo.Address, "/v1/kv/token", ("Authorization", $"Bearer {token}"))
+        );
+        Assert.Equal((401, "token-required"), await AskAsync(silo, silo.Address, "/v1/kv/token"));
+        Assert.Equal((401, "token-required"), await AskAsync(silo, silo.Address, "/pbft/v1/client"));
+        Assert.Equal((401, "token-required"), await WriteAsync(silo));
+        Assert.DoesNotMatch("[0-9a-f]{48}", silo.Process.Output + silo.Process.Errors);
+    }
 
     [Fact]
     public async Task On_loopback_programs_need_no_token_and_pages_of_other_sites_are_refused()
@@ -68,7 +88,7 @@ public sealed class AccessTests(SharedSilos silos)
     [Fact]
     public async Task Writes_and_reads_from_another_machine_need_the_token()
     {
-        var silo = await silos.GetAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
+        var silo = await silos.GetAsync(Elsewhere, $"Pbft__Http__Token={Token}");
         var address = silo.AddressFromElsewhere;
 
         Assert.Equal((401, "token-required"), await WriteAsync(silo, address));
@@ -84,7 +104,7 @@ public sealed class AccessTests(SharedSilos silos)
     public async Task The_console_needs_the_token_only_for_requests_that_it_does_not_sign()
     {
         await using var silo = await SiloProcess.StartAsync(
-            $"--Pbft:Http:Token={Token}",
+            $"Pbft__Http__Token={Token}",
             "--Pbft:FaultInjection:Enabled=true"
         );
 
@@ -127,7 +147,7 @@ public sealed class AccessTests(SharedSilos silos)
         Assert.Equal((200, null), await WriteAsync(silo));
         Assert.Equal((403, "no-token"), await AskAsync(silo, silo.AddressFromElsewhere, "/v1/kv/token"));
         Assert.Contains(
-            "only from this machine, because Pbft:Http:Token is not set",
+            "All, without a token, because of Pbft:Client:OpenAccess",
             silo.Process.Output,
             StringComparison.Ordinal
         );
@@ -167,7 +187,7 @@ public sealed class AccessTests(SharedSilos silos)
     public async Task Headers_of_a_proxy_grant_no_rights()
     {
         (string, string)[] trusting = [("ASPNETCORE_FORWARDEDHEADERS_ENABLED", "true")];
-        await using var silo = await SiloProcess.StartAsync([$"--Pbft:Http:Token={Token}"], trusting);
+        await using var silo = await SiloProcess.StartAsync([$"Pbft__Http__Token={Token}"], trusting);
         await using var open = await SiloProcess.StartAsync([], trusting);
 
         Assert.Equal((401, "token-required"), await WriteAsync(silo, ("X-Forwarded-Proto", "https")));
@@ -216,7 +236,7 @@ public sealed class AccessTests(SharedSilos silos)
     public async Task A_configured_token_is_required_on_loopback_and_under_other_host_names_too()
     {
         await using var silo = await SiloProcess.StartAsync(
-            $"--Pbft:Http:Token={Token}",
+            $"Pbft__Http__Token={Token}",
             "--Pbft:Http:Hosts=dashboard.example"
         );
 
@@ -230,7 +250,12 @@ public sealed class AccessTests(SharedSilos silos)
     }
 
     [Theory]
-    [InlineData("--Pbft:Http:Token=short", "Http:Token must be 16 to 256 visible ASCII characters")]
+    [InlineData($"--Pbft:Http:Token={Token}", "can read Http:Token on the command line")]
+    [InlineData(
+        "--Pbft:Client:OpenAccess=yes",
+        "('yes') must be one of None, ClientPort",
+        Traits = ["Category", "Nightly"]
+    )]
     [InlineData(
         "--Pbft:Http:Token=with a space in its midst",
         "Http:Token must be 16 to 256 visible ASCII characters",

@@ -13,7 +13,7 @@ public sealed class AlertTests
         Requires.Program("prometheus");
         var (monitoring, port) = Federation.FreePorts();
         await using var federation = await Federation.CreateAsync(
-            settings: ["--Pbft:Http:Token=prometheus-does-not-know-it"]
+            environment: [("Pbft__Http__Token", "prometheus-does-not-know-it")]
         );
         await Task.WhenAll(Enumerable.Range(0, Federation.Replicas).Select(replica => StartAsync(replica)));
         await federation[0].LineAsync($"  monitoring   http://127.0.0.1:{monitoring}/metrics");

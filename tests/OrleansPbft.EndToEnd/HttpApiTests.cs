@@ -361,6 +361,7 @@ public sealed class HttpApiTests(SiloFixture fixture) : IClassFixture<SiloFixtur
                 "/v1/backup",
                 "/v1/clients/{id}",
                 "/v1/cluster",
+                "/v1/dashboard/links",
                 "/v1/epochs",
                 "/v1/events",
                 "/v1/faults",

@@ -48,7 +48,7 @@ public sealed class ProcessTests(SharedSilos silos)
     {
         Requires.Linux("/proc");
         var silo = await silos.GetAsync();
-        await silos.GetAsync(AccessTests.Elsewhere, $"--Pbft:Http:Token={AccessTests.Token}"); // on the same machine
+        await silos.GetAsync(AccessTests.Elsewhere, $"Pbft__Http__Token={AccessTests.Token}"); // on the same machine
         var listening = await ListeningAsync(silo.Process.Id);
 
         Assert.All(listening, static address => Assert.Equal(IPAddress.Loopback, address.Address));

@@ -14,7 +14,12 @@ public sealed partial class ReadmeTests
     {
         await using var silo = ProgramProcess.Start(
             "Quickstart",
-            ["--urls", "http://127.0.0.1:0", .. SiloProcess.Patient.Except([SiloProcess.NoRotation])]
+            [
+                "--urls",
+                "http://127.0.0.1:0",
+                TestHost.DefaultAccess,
+                .. SiloProcess.Patient.Except([SiloProcess.NoRotation]),
+            ]
         );
         var address = (await silo.LineAsync("  dashboard")).Split(' ')[^1];
         await silo.LineAsync("alice is a teller.");

@@ -29,6 +29,7 @@ internal sealed class Cluster : IAsyncDisposable
         var (address, gateway) = (Http.BaseAddress!.OriginalString, TestPorts.Reserve());
         await StartSiloAsync(Route.SameSilo, Release.New, silo =>
         {
+            silo.Configuration[TestHost.OpenAccessKey] = "All";
             silo.UseLocalhostClustering(TestPorts.Reserve(), gateway);
             silo.AddPbftLocalCluster(static pbft => (pbft.Replicas, pbft.ClientTimeout) = (1, SafetyNet.Limit))
                 .AddPbftEndpoints(address);

@@ -1,4 +1,5 @@
 using System.Text;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.Admin;
 
@@ -39,6 +40,13 @@ internal static class StandardStreams
             stream.Write(text);
             stream.Flush();
         }
+    }
+
+    /// <summary>Writes what must not get into a log to standard output, unless that is redirected.</summary>
+    public static void WriteIfTerminal(string text)
+    {
+        if (!Console.IsOutputRedirected)
+            WriteWithoutBlocking(Console.Out, TerminalText.Escape(text));
     }
 
     private static StreamWriter CreateWriter(Stream stream) =>

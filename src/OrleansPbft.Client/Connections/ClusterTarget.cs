@@ -52,7 +52,7 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 
     private string ClusterPath => Path.Combine(Folder!, ConfigFolder.Cluster);
 
-    public static ClusterTarget Silo(Uri silo) => new(new() { Endpoints = [silo] });
+    public static ClusterTarget Silo(Uri silo) => new(new() { Endpoints = [silo], Token = SiloHttp.Token });
 
     /// <summary>Checks and copies an application's options, and loads its key. Only such a target needs disposal.</summary>
     /// <exception cref="ArgumentException">The options are invalid. No file has been created.</exception>
@@ -139,7 +139,7 @@ internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
                 time,
                 SaveEpoch
             );
-        var transport = options.Transport with { OtherSilos = _silos[1..] };
+        var transport = options.Transport with { OtherSilos = _silos[1..], Token = options.Token };
         return new(
             cluster,
             (follower, epoch) => new WebSocketClientTransport(first, epoch, transport, time) { Follower = follower },

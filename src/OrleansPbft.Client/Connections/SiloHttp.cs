@@ -33,11 +33,19 @@ internal static class SiloHttp
         Dialer.Configure(TlsPolicy.CreateApiHandler(), timeout ?? GetTimeout);
 
     /// <summary>Creates a request that only the silo's operator may send.</summary>
-    public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path) =>
-        new(method, new Uri(endpoint, path))
+    public static HttpRequestMessage CreateRequest(HttpMethod method, Uri endpoint, string path)
+    {
+        var token = FindToken(ref endpoint);
+        return new(method, new Uri(endpoint, path))
         {
-            Headers = { Authorization = Token is { } token ? new("Bearer", token) : null },
+            Headers = { Authorization = token is null ? null : new("Bearer", token) },
         };
+    }
+
+    /// <summary>Gets <see cref="Token"/>, or else the operator's token of this account's silo at the endpoint.</summary>
+    /// <inheritdoc cref="LocalTokens.Find" path="/param"/>
+    public static string? FindToken(ref Uri endpoint) =>
+        Token ?? LocalTokens.Find(ref endpoint, LocalTokens.Folder)?.Operator;
 
     /// <summary>Gets a document that is open to everybody. The silo is not sent the token.</summary>
     /// <exception cref="PbftConnectionException">The endpoint cannot be reached, or is not a silo.</exception>

@@ -49,6 +49,8 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
 
     private Task _run = Task.CompletedTask; // guarded by _gate, as are all fields below
     private int _siloIndex; // the silo that is connected or tried next; used only by RunAsync
+    private int _refusals; // of the token, before the first connection; used only by RunAsync
+    private bool _hasConnected; // likewise
     private bool _isRunning;
     private bool _isWanted;
     private FramePump? _pump;
@@ -256,6 +258,9 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
     {
         socket.Options.AddSubProtocol(LinkFrame.Subprotocol);
         socket.Options.CollectHttpResponseDetails = true;
+        var (address, token) = FindAccess();
+        if (token is not null)
+            socket.Options.SetRequestHeader("Authorization", $"Bearer {token}");
         using var timeout = new CancellationTokenSource(_options.ConnectTimeout, _time);
         using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, _stop.Token);
         try
@@ -264,9 +269,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             using var handler = _tls?.CreateHandler(_options.ConnectTimeout)
                 ?? SiloHttp.CreateHandler(_options.ConnectTimeout);
             var dial = handler.ConnectCallback!;
-            handler.ConnectCallback = async (to, token) => tcp = await dial(to, token);
+            handler.ConnectCallback = async (to, cancelled) => tcp = await dial(to, cancelled);
             using var invoker = new HttpMessageInvoker(handler, disposeHandler: false);
-            await socket.ConnectAsync(Address, invoker, either.Token);
+            await socket.ConnectAsync(address, invoker, either.Token);
+            _hasConnected = true;
             return (true, tcp as PolledStream);
         }
         catch (WebSocketException failure)
@@ -275,6 +281,10 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
             // replica of a federation is retried instead, because its operator may restart it with the right
             // configuration.
             var isWrong = socket.HttpStatusCode is HttpStatusCode.MisdirectedRequest or HttpStatusCode.Conflict;
+            // A new client that every silo refuses fails at once. A running client waits until the silos are corrected.
+            // A silo that was starting has published its token by the time that it refuses.
+            if (socket.HttpStatusCode == HttpStatusCode.Unauthorized && !_hasConnected && FindAccess().Token == token)
+                isWrong = ++_refusals >= _silos.Length;
             SetProblem(
                 _tls is null
                     ? DescribeSilo(socket.HttpStatusCode, failure)
@@ -293,9 +303,23 @@ internal sealed class WebSocketClientTransport : IClientTransport, IAsyncDisposa
         }
     }
 
+    /// <summary>Looks for the token at each attempt, because a local silo makes a new one at each start.</summary>
+    private (Uri Address, string? Token) FindAccess()
+    {
+        if (_tls is not null || _options.Token is not null)
+            return (Address, _options.Token);
+        var silo = new Uri(Name);
+        return LocalTokens.Find(ref silo, LocalTokens.Folder) is { } local
+            ? (new UriBuilder(Address) { Host = silo.Host }.Uri, local.Client)
+            : (Address, null);
+    }
+
     private string DescribeSilo(HttpStatusCode status, WebSocketException failure) =>
         status switch
         {
+            HttpStatusCode.Unauthorized =>
+                $"The silo at {Name} {(_options.Token is null ? "admits clients of other accounts and machines only with a token" : "does not admit clients with this token")}. "
+                    + "Put the silo's Pbft:Http:ClientToken into PbftClientOptions.Token, or for the console into Pbft__Client__Token. See 'pbft docs http-security'.",
             HttpStatusCode.MisdirectedRequest =>
                 $"The silo at {Name} now serves another cluster than {_membership.ClusterId}, because it was restarted or recovered. Restart the program that connects to it, or let that program create a new client.",
             HttpStatusCode.ServiceUnavailable =>

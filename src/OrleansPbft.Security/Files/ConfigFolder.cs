@@ -44,6 +44,9 @@ internal static class ConfigFolder
     /// <summary>Like <see cref="Token"/>, for the token that reaches only grains.</summary>
     public const string ApplicationToken = "application-token";
 
+    /// <summary>Like <see cref="Token"/>, for the tokens that reach only the client port.</summary>
+    public const string ClientToken = "client-token";
+
     /// <summary>Describes the build that a member has checked and installed for the next upgrade.</summary>
     public const string NextProgram = "program.next.json";
 

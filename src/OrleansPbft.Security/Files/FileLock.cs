@@ -1,3 +1,5 @@
+using System.Text;
+
 namespace OrleansPbft.Security;
 
 /// <summary>A lock on a file. The operating system releases it when its process ends, for whatever reason.</summary>
@@ -29,12 +31,49 @@ internal static class FileLock
         return shared is null;
     }
 
+    /// <summary>Creates a private file with a text, and holds its lock. The file never appears without both.</summary>
+    public static IDisposable CreateHeld(string path, string text)
+    {
+        // On Unix, only FileShare.None takes an exclusive lock. On Windows, a writer excludes the test in IsHeld.
+        var share = OperatingSystem.IsWindows() ? FileShare.Read | FileShare.Delete : FileShare.None;
+        var file = PrivateFiles.Create($"{path}.new", share: share);
+        try
+        {
+            file.Write(Encoding.UTF8.GetBytes(text));
+            file.Flush();
+            FileSharing.Replace(file.Name, path);
+            return file;
+        }
+        catch
+        {
+            File.Delete(file.Name);
+            file.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Reads a file of <see cref="CreateHeld"/>; null if nobody holds its lock.</summary>
+    public static string? ReadIfHeld(string path)
+    {
+        using var handle = OperatingSystem.IsWindows()
+            ? File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete)
+            : FileSync.OpenOnUnix(path);
+        using var reader = new StreamReader(new FileStream(handle, FileAccess.Read));
+        return IsHeld(path) ? reader.ReadToEnd() : null;
+    }
+
     private static FileStream? TryOpen(string path, FileAccess access, FileShare share)
     {
         try
         {
             var mode = access == FileAccess.Read ? FileMode.Open : FileMode.OpenOrCreate;
-            var options = new FileStreamOptions { Mode = mode, Access = access, Share = share, BufferSize = 0 };
+            var options = new FileStreamOptions
+            {
+                Mode = mode,
+                Access = access,
+                Share = share,
+                BufferSize = 0,
+            };
             if (mode != FileMode.Open && !OperatingSystem.IsWindows())
                 options.UnixCreateMode = PrivateFiles.OwnerOnly; // whoever can read a file can also lock it
             return new(path, options);

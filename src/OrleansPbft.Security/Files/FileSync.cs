@@ -69,13 +69,16 @@ internal static partial class FileSync
             return;
         }
 
-        var descriptor = Open(path, 0); // O_RDONLY; .NET cannot open a directory on Unix
-        if (descriptor < 0)
-            throw Failure(path, "open");
-        using var directory = new SafeFileHandle(descriptor, ownsHandle: true);
+        using var directory = OpenOnUnix(path);
         if ((OperatingSystem.IsMacOS() ? FlushOnMac(directory) : FlushAll(directory)) != 0)
             throw Failure(path, "flush");
     }
+
+    /// <summary>Opens for reading what .NET cannot open on Unix: a directory, or a file that somebody has locked.</summary>
+    public static SafeFileHandle OpenOnUnix(string path) =>
+        Open(path, 0) is >= 0 and var descriptor // O_RDONLY
+            ? new(descriptor, ownsHandle: true)
+            : throw Failure(path, "open");
 
     /// <summary>
     /// Creates a hard link to a file, unless the new name exists. Concurrent calls never replace a file.

@@ -103,6 +103,7 @@ internal sealed class ReplicaFolder : IMemberFolder
         {
             [TokenKey] = Try(ConfigFolder.Token, LoadToken),
             [$"{HttpSection}:{nameof(HttpOptions.ApplicationToken)}"] = Try(ConfigFolder.ApplicationToken, LoadToken),
+            [$"{HttpSection}:{nameof(HttpOptions.ClientToken)}"] = Try(ConfigFolder.ClientToken, LoadToken),
         };
         if (problems.Count > before)
             return null;
@@ -223,6 +224,13 @@ internal sealed class ReplicaFolder : IMemberFolder
             }
         }
 
+        // A deployment's template leaves an unset variable empty. That is no choice, and must not hide a file's tokens.
+        foreach (
+            var (key, token) in _tokens.Where(token =>
+                token.Value is not null && configuration[token.Key] is null or ""
+            )
+        )
+            shared.Add(key, token);
         configuration.AddInMemoryCollection(shared);
 
         static string KeyOf(string name) => $"{PbftOptions.Section}:{name}";
@@ -230,11 +238,11 @@ internal sealed class ReplicaFolder : IMemberFolder
     }
 
     /// <summary>Reads tokens of the HTTP API; null if the file does not exist.</summary>
-    /// <remarks>Without tokens every local user is an operator. So an empty file of operators becomes a comment, which admits nobody.</remarks>
+    /// <remarks>An empty list of tokens becomes a comment, which admits nobody.</remarks>
     private static string? LoadToken(string path) =>
         !System.IO.File.Exists(path) ? null
         : SecretFile.ReadText(path).Trim() is { Length: > 0 } token ? token
-        : System.IO.Path.GetFileName(path) == ConfigFolder.Token ? "#"
+        : System.IO.Path.GetFileName(path) != ConfigFolder.ApplicationToken ? "#"
         : throw new InvalidDataException($"{path} is empty. Delete it, or put a token there: openssl rand -hex 24");
 
     private sealed record Credentials(KeyPair Key, string? NotErased)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using OrleansPbft.Admin;
 
 namespace OrleansPbft.Server;
 
@@ -45,7 +46,14 @@ internal sealed class EndpointServer : IHostedService, IAsyncDisposable
     /// <summary>All endpoints that the server has mapped.</summary>
     public IEnumerable<Endpoint> Endpoints => Services.GetRequiredService<EndpointDataSource>().Endpoints;
 
-    public Task StartAsync(CancellationToken cancellationToken) => _server.StartAsync(cancellationToken);
+    public async Task StartAsync(CancellationToken cancellationToken)
+    {
+        await _server.StartAsync(cancellationToken);
+        if (Services.GetRequiredService<HttpAccess>().Own is not { } own)
+            return;
+        var link = Urls.First() + Services.GetRequiredService<SignInCodes>().CreatePath(own);
+        StandardStreams.WriteIfTerminal($"Sign in to the dashboard of OrleansPbft: {link}\n");
+    }
 
     public Task StopAsync(CancellationToken cancellationToken) => _server.StopAsync(cancellationToken);
 

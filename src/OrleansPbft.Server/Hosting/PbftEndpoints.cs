@@ -19,8 +19,9 @@ public static class PbftEndpoints
     private static readonly TimeSpan WarmUpDuration = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// Serves the dashboard, the HTTP API and the client port for this silo's replicas. The settings in
-    /// <c>Pbft:Http</c> control access.
+    /// Serves the dashboard, the HTTP API and the client port for this silo's replicas. Only the programs of this
+    /// account may use them, and those with a token from the settings in <c>Pbft:Http</c>. A terminal shows a link that
+    /// signs in to the dashboard.
     /// </summary>
     /// <remarks>
     /// An invalid address or setting makes the host's start fail with an <c>OptionsValidationException</c> that lists
@@ -47,6 +48,16 @@ public static class PbftEndpoints
         return builder;
     }
 
+    /// <summary>Gets the operator's token that this silo has made at its start, to call its own HTTP API.</summary>
+    /// <param name="silo">The services of the silo's host.</param>
+    /// <returns>Null if the silo has made none: its operators have tokens, or its HTTP API is open or not served.</returns>
+    /// <exception cref="ArgumentNullException"><paramref name="silo"/> is null.</exception>
+    public static string? GetOperatorToken(IServiceProvider silo)
+    {
+        var server = silo.GetServices<IHostedService>().OfType<EndpointServer>().SingleOrDefault()?.Services ?? silo;
+        return server.GetService<HttpAccess>()?.Own?.Secret;
+    }
+
     /// <summary>Configures a web server that is dedicated to this library's endpoints.</summary>
     /// <param name="federation">
     /// The member's folder in a federation, whose peers connect to this server; otherwise null.
@@ -63,9 +74,10 @@ public static class PbftEndpoints
             .Services.AddSingleton(settings)
             .AddSingleton(settings.Http)
             .AddSingleton(
-                new HttpAccess(settings.Http.Token)
+                new HttpAccess(settings.Http.Token, settings.Open, hasClientPort: federation is null)
                 {
                     ApplicationToken = settings.Http.ApplicationToken,
+                    ClientTokens = settings.Http.ClientTokens,
                     Hosts = settings.Http.HostNames,
                 }
             );
@@ -85,7 +97,7 @@ public static class PbftEndpoints
         if (silo.Federation is not null)
             app.UseFederation(silo.Epochs);
         app.Use(RequestGuard.InvokeAsync);
-        app.MapPbftClientPort().AllowAnonymous(); // clients sign their own requests
+        app.MapPbftClientPort().AllowClients();
         app.MapHttpApi(silo);
         app.MapDashboard();
         if (!silo.Epochs.Value.OnOtherSilos.IsEmpty)
@@ -111,9 +123,12 @@ public static class PbftEndpoints
     {
         var address = new UriBuilder(app.Urls.First());
         if (address.Host is "0.0.0.0" or "[::]")
-            address.Host = "localhost";
+            address.Host = "127.0.0.1"; // not localhost, because somebody else may listen at [::1]
+        var token = app.Services.GetRequiredService<HttpAccess>().OwnClientToken;
         using var keys = KeyPair.Create();
-        await using var connection = await ClusterTarget.Silo(address.Uri).ConnectAsync();
+        await using var connection = await new ClusterTarget(
+            new() { Endpoints = [address.Uri], Token = token }
+        ).ConnectAsync();
         await using var client = cluster.Verifier.Allows(keys.PublicKey.ClientId)
             ? connection.CreateClient(keys)
             : null;

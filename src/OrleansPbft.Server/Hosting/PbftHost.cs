@@ -38,7 +38,14 @@ public static class PbftHost
         // Some libraries write to the console themselves, with text from peers and clients that must be escaped.
         Console.SetOut(new TerminalWriter(Console.Out) { IsByLine = true });
         return SiloRunner
-            .RunAsync(args, configure, Console.Out, new TerminalWriter(Console.Error), localDefaults)
+            .RunAsync(
+                args,
+                configure,
+                Console.Out,
+                new TerminalWriter(Console.Error),
+                localDefaults,
+                !Console.IsOutputRedirected
+            )
             .GetAwaiter()
             .GetResult();
     }

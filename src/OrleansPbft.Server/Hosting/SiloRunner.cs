@@ -19,7 +19,8 @@ internal static class SiloRunner
         Action<ISiloBuilder>? configure,
         TextWriter output,
         TextWriter errors,
-        Action<PbftOptions>? localDefaults = null
+        Action<PbftOptions>? localDefaults = null,
+        bool isTerminal = false
     )
     {
         if (arguments is ["--help"] or ["-h"] or ["-?"])
@@ -44,7 +45,7 @@ internal static class SiloRunner
                 app.Lifetime.StopApplication();
             };
             await health.WaitForLocalClusterAsync();
-            var banner = ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls]);
+            var banner = ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls], isTerminal);
             StandardStreams.WriteWithoutBlocking(output, banner);
             await app.WaitForShutdownAsync();
             return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade

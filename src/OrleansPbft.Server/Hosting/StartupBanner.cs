@@ -1,12 +1,20 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 
 /// <summary>The text that a silo prints when it is ready, with its cluster and all its addresses.</summary>
-internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings, IEnumerable<IHostedService> servers)
+internal sealed class StartupBanner(
+    SiloServices silo,
+    EndpointSettings settings,
+    HttpAccess access,
+    SignInCodes codes,
+    IEnumerable<IHostedService> servers
+)
 {
-    public string Describe(IReadOnlyList<string> addresses)
+    /// <param name="isTerminal">False if the text goes into a log, where a link that signs in must not be.</param>
+    public string Describe(IReadOnlyList<string> addresses, bool isTerminal)
     {
         var cluster = silo.Cluster;
         var options = silo.Options.Value;
@@ -34,7 +42,7 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
                 continue;
             }
 
-            lines.Add($"  dashboard    {address}/");
+            lines.Add($"  dashboard    {address}{codes.CreatePath(isTerminal ? access.Own : null)}");
             lines.Add($"  HTTP API     {address}/v1/status");
             lines.Add($"  OpenAPI      {address}{HttpApi.OpenApiPath}");
             lines.Add($"  health       {ProbesAt(address)}");
@@ -44,15 +52,15 @@ internal sealed class StartupBanner(SiloServices silo, EndpointSettings settings
 
         foreach (var address in servers.OfType<MonitoringServer>().Single().Urls)
             lines.Add($"  monitoring   {address}{MonitoringServer.MetricsPath}  {ProbesAt(address)}");
-        if (settings.Http.Token.Length == 0 && self is not null)
-            lines.Add(
-                "  access       to the HTTP API for every user of this machine, and only from this machine, because there is no token"
-            );
-        else if (settings.Http.Token.Length == 0 && settings.Urls.Exists(static url => !url.IsLoopback))
-            lines.Add("  access       to the HTTP API only from this machine, because Pbft:Http:Token is not set");
 
         // The console connects to port 5080 by default, so that port needs no --endpoint option.
         var where = new Uri(addresses[0]).Port == 5080 ? "" : $" --endpoint {addresses[0]}";
+        if (access.Own is not null)
+            lines.Add(
+                $"  access       for this account. To sign in with a new link: {LaunchCommands.Console} status dashboard{where}"
+            );
+        if (settings.Open != OpenAccess.None)
+            lines.Add($"  open         {settings.Open}, without a token, because of {OpenAccessSetting.Key}");
         var replicated = cluster.Service.Split(',');
         var example =
             replicated.Contains(nameof(Services.KeyValueStore)) ? "put greeting hello"

@@ -42,6 +42,7 @@ internal static class HttpApi
             json.SerializerOptions.TypeInfoResolverChain.Insert(1, StatusJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(2, FaultJson.Default);
             json.SerializerOptions.TypeInfoResolverChain.Insert(3, TraceJson.Default);
+            json.SerializerOptions.TypeInfoResolverChain.Insert(4, DashboardJson.Default);
             json.SerializerOptions.Converters.Add(new PortableJsonConverter());
             json.SerializerOptions.DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull;
             // Reject unknown properties. Ignoring a misspelt "ifVersion" would turn a conditional write into an
@@ -79,6 +80,7 @@ internal static class HttpApi
         services.AddHealthChecks().AddPbft();
         services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
         services.AddSingleton<EventStreams>().AddSingleton<OperatorLog>().AddHostedService<TokenFileWatcher>();
+        services.AddSingleton<SignInCodes>().AddHostedService<TokenPublisher>();
         services.AddHostedService(static provider => provider.GetRequiredService<OperatorLog>());
     }
 
@@ -92,6 +94,7 @@ internal static class HttpApi
         app.MapHealthApi();
         var api = InputGuard.AddTo(app.MapGroup("")).WithMetadata(new BodyLimit(silo.Epochs));
         api.MapClusterApi(silo.Links);
+        api.MapSignInApi();
         api.MapMembersApi();
         api.MapFaultApi();
         api.MapTracesApi();

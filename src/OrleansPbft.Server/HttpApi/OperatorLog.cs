@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Http.Extensions;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 using OrleansPbft.Node;
 
 namespace OrleansPbft.Server;
@@ -28,11 +29,16 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
 
     private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
 
-    // Two limiters, so that a stranger's flood cannot hide the misuse of the application's token.
+    // Separate limiters, so that a stranger's flood cannot hide the misuse of a known token.
     private readonly (string Token, LogLimiter Limiter)[] _refusals =
     [
         ("an unknown token", new(time.TimestampFrequency)),
         ("the application's token", new(time.TimestampFrequency)),
+        ("a client's token", new(time.TimestampFrequency)),
+        (
+            $"a missing token (give the client one, or set {OpenAccessSetting.Key}=ClientPort)",
+            new(time.TimestampFrequency)
+        ),
     ];
 
     /// <summary>Marks a route that has no stored data, and that the dashboard polls with ever new arguments.</summary>
@@ -84,7 +90,14 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
 
     public void Refuse(HttpContext context)
     {
-        var (token, limiter) = _refusals[Caller.Of(context).IsApplication ? 1 : 0];
+        var kind = Caller.Of(context) switch
+        {
+            { HasWrongToken: true } => 0,
+            { IsApplication: true } => 1,
+            { Kind: CallerKind.TokenClient } => 2,
+            _ => 3,
+        };
+        var (token, limiter) = _refusals[kind];
         if (limiter.TryAdmit(Time.GetTimestamp(), out var suppressed))
             log.TokenRefused(token, OriginOf(context), RouteOf(context), LogLimiter.Describe(suppressed));
     }
@@ -163,7 +176,7 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
 
     private string Redact(string text)
     {
-        foreach (var secret in access.Operators.Select(static token => token.Secret).Append(access.ApplicationToken))
+        foreach (var secret in access.Secrets)
             text = secret is "" ? text : text.Replace(secret, "***").Replace(Uri.EscapeDataString(secret), "***");
         return TerminalText.EscapeLine(text); // an application's own logger may not escape it
     }

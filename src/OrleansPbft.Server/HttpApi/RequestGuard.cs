@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <remarks>
 /// The silo reads and writes for its callers with its own client key. So every endpoint is for the operator alone,
-/// unless it is marked with <c>AllowAnonymous</c> or <see cref="AllowApplication"/>.
+/// unless it is marked with <c>AllowAnonymous</c>, <see cref="AllowApplication"/> or <see cref="AllowClients"/>.
 /// </remarks>
 internal static class RequestGuard
 {
@@ -23,6 +23,10 @@ internal static class RequestGuard
     /// </summary>
     public static TBuilder AllowApplication<TBuilder>(this TBuilder endpoint)
         where TBuilder : IEndpointConventionBuilder => endpoint.WithMetadata(new ForApplication());
+
+    /// <summary>Marks the client port. Clients sign their own requests, so it gives them none of the silo's rights.</summary>
+    public static TBuilder AllowClients<TBuilder>(this TBuilder endpoint)
+        where TBuilder : IEndpointConventionBuilder => endpoint.WithMetadata(new ForClients());
 
     /// <summary>Adds the tokens that reach a route to its description.</summary>
     public static Task DescribeAsync(
@@ -47,7 +51,10 @@ internal static class RequestGuard
     public static void DescribeTokens(OpenApiDocument document)
     {
         Add(ApplicationScheme, "Pbft:Http:ApplicationToken. It reaches only grains, under their rules of access.");
-        Add(OperatorScheme, "Pbft:Http:Token. If the silo has none, programs on its machine need none.");
+        Add(
+            OperatorScheme,
+            "Pbft:Http:Token. If none is set, 'pbft keys token' prints the one that the silo has made."
+        );
 
         void Add(string name, string description) =>
             document.AddComponent(
@@ -91,6 +98,8 @@ internal static class RequestGuard
         var metadata = context.GetEndpoint()?.Metadata;
         if (metadata?.GetMetadata<IAllowAnonymous>() is not null)
             return next(context);
+        if (metadata?.GetMetadata<ForClients>() is not null)
+            return ServeClientAsync(context, caller, next);
         if (caller.IsOperator)
             return LogOf(context).ServeAsync(context, next, MayChangeSomething(context.Request));
         var isAllowed =
@@ -117,21 +126,51 @@ internal static class RequestGuard
 
     private static OperatorLog LogOf(HttpContext context) => context.RequestServices.GetRequiredService<OperatorLog>();
 
+    private static HttpAccess AccessOf(HttpContext context) => context.RequestServices.GetRequiredService<HttpAccess>();
+
+    private static async Task ServeClientAsync(HttpContext context, Caller caller, RequestDelegate next)
+    {
+        var access = AccessOf(context);
+        if (access.IsClientPortOpen || caller.IsOperator || caller.Kind == CallerKind.TokenClient)
+        {
+            await using var withdrawal = (caller.Token?.Withdrawal.Token ?? default).Register(context.Abort);
+            await next(context);
+            return;
+        }
+
+        await access.Published.WaitAsync(context.RequestAborted); // a refused client looks for its token once more
+        LogOf(context).Refuse(context);
+        await ChallengeAsync(
+            context,
+            "The client port needs a token of Pbft:Http:ClientToken, in the header Authorization: Bearer."
+        );
+    }
+
+    /// <summary>Answers with status 401.</summary>
+    public static Task ChallengeAsync(HttpContext context, string detail)
+    {
+        context.Response.Headers.WWWAuthenticate = "Bearer realm=\"OrleansPbft\"";
+        var code = Caller.BearerOf(context.Request) is null ? "token-required" : "token-wrong";
+        return ProblemMapper.WriteAsync(context, StatusCodes.Status401Unauthorized, code, detail);
+    }
+
     private static Task RefuseAsync(HttpContext context, Caller caller)
     {
-        if (caller.IsApplication || caller.HasWrongToken)
+        if (Caller.BearerOf(context.Request) is not null)
             LogOf(context).Refuse(context);
-        if (caller.IsApplication)
+        if (caller.IsApplication || caller.Kind == CallerKind.TokenClient)
         {
             return ProblemMapper.WriteAsync(
                 context,
                 StatusCodes.Status403Forbidden,
                 "operator-only",
-                $"The application's token only calls and reads grains, at the paths for which {HttpApi.OpenApiPath} names it. All others need the operator's token (Pbft:Http:Token)."
+                !caller.IsApplication
+                    ? "This token reaches only the client port. This request needs the operator's token (Pbft:Http:Token)."
+                    : $"The application's token only calls and reads grains, at the paths for which {HttpApi.OpenApiPath} names it. All others need the operator's token (Pbft:Http:Token)."
             );
         }
 
-        if (!context.RequestServices.GetRequiredService<HttpAccess>().NeedsToken)
+        if (!AccessOf(context).NeedsToken)
         {
             return ProblemMapper.WriteAsync(
                 context,
@@ -141,16 +180,15 @@ internal static class RequestGuard
             );
         }
 
-        context.Response.Headers.WWWAuthenticate = "Bearer realm=\"OrleansPbft\"";
-        return ProblemMapper.WriteAsync(
+        return ChallengeAsync(
             context,
-            StatusCodes.Status401Unauthorized,
-            caller.HasWrongToken ? "token-wrong" : "token-required",
             caller.HasWrongToken
                 ? "This is not the silo's token."
-                : "This request needs the silo's token (Pbft:Http:Token), in the header Authorization: Bearer. For grains, Pbft:Http:ApplicationToken is enough."
+                : "This request needs the operator's token, in the header Authorization: Bearer. That is Pbft:Http:Token, or else what 'pbft keys token' prints under the silo's account. For grains, Pbft:Http:ApplicationToken is enough."
         );
     }
 
     private sealed class ForApplication;
+
+    private sealed class ForClients;
 }

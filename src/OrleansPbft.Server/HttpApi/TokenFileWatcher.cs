@@ -37,7 +37,12 @@ internal sealed class TokenFileWatcher(
         try
         {
             var text = SecretFile.ReadText(path).Trim();
-            var options = new HttpOptions { Token = text, ApplicationToken = http.ApplicationToken };
+            var options = new HttpOptions
+            {
+                Token = text,
+                ApplicationToken = http.ApplicationToken,
+                ClientToken = http.ClientToken,
+            };
             return (text, text.Length == 0 ? "It is empty." : options.Problems().FirstOrDefault());
         }
         catch (Exception failure) when (failure is IOException or CryptographicException or UnauthorizedAccessException)

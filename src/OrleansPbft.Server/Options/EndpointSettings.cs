@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Gateway;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -76,6 +77,10 @@ internal sealed class EndpointSettings
         var pbft = configuration.GetSection(PbftOptions.Section);
         StrictConfiguration.Bind(pbft.GetSection(HttpOptions.Section), Http, Problems);
         Problems.AddRange(Http.Problems());
+        CheckNotOnCommandLine(nameof(Http.Token), Http.Token);
+        CheckNotOnCommandLine(nameof(Http.ApplicationToken), Http.ApplicationToken);
+        CheckNotOnCommandLine(nameof(Http.ClientToken), Http.ClientToken);
+        Open = OpenAccessSetting.Read(configuration, Problems);
 
         StrictConfiguration.Bind(pbft.GetSection(nameof(Silos)), Silos, Problems);
         if (Silos.GatewayPortOffset is < 1 or > 65_534)
@@ -101,6 +106,8 @@ internal sealed class EndpointSettings
     public ReplicaAddress? Listen { get; }
 
     public HttpOptions Http { get; } = new();
+
+    public OpenAccess Open { get; }
 
     public SilosOptions Silos { get; } = new();
 
@@ -134,6 +141,16 @@ internal sealed class EndpointSettings
             else
                 Problems.Add($"--{key} has no value. Write --{key}=value.");
         }
+    }
+
+    private void CheckNotOnCommandLine(string name, string tokens)
+    {
+        var arguments = Environment.GetCommandLineArgs();
+        var secrets = OperatorToken.Parse(tokens).Select(static token => token.Secret).Where(HttpOptions.IsToken);
+        if (secrets.Any(secret => arguments.Any(argument => argument.Contains(secret, StringComparison.Ordinal))))
+            Problems.Add(
+                $"Every user of this machine can read Http:{name} on the command line. Put a new token into the variable Pbft__Http__{name}."
+            );
     }
 
     private void CheckLogLevels(IConfigurationSection section)

@@ -24,12 +24,15 @@ internal sealed class HttpOptions
 
     /// <summary>
     /// The bearer tokens of the silo's operators, one on each line, each optionally after a name and a space. If there
-    /// is none, only programs on the silo's machine are served.
+    /// is none, the silo makes one for its own account.
     /// </summary>
     public string Token { get; set; } = "";
 
     /// <summary>The bearer token that reaches only grains, under their rules of access; empty for none.</summary>
     public string ApplicationToken { get; set; } = "";
+
+    /// <summary>The bearer tokens that reach only the client port, in the form of <see cref="Token"/>.</summary>
+    public string ClientToken { get; set; } = "";
 
     /// <summary>
     /// The host names, besides <c>localhost</c>, by which requests may address the silo, separated by ';'.
@@ -38,6 +41,8 @@ internal sealed class HttpOptions
 
     internal string[] HostNames =>
         Hosts.Split(';', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries);
+
+    internal string[] ClientTokens => Array.ConvertAll(OperatorToken.Parse(ClientToken), static token => token.Secret);
 
     public IEnumerable<string> Problems()
     {
@@ -62,14 +67,17 @@ internal sealed class HttpOptions
             yield return "A name in Http:Token must be at most 15 visible ASCII characters. Write the name first, and then its token.";
         if (operators.DistinctBy(static token => token.Secret).Count() < operators.Length)
             yield return "Http:Token has one token on two lines. Give each operator a token of their own.";
-        if (ApplicationToken.Length > 0 && Token.Length == 0)
-            yield return "Http:ApplicationToken needs an Http:Token too. Without that, an application on this machine would be the operator.";
+        if (!ClientTokens.All(IsToken))
+            yield return $"Http:ClientToken {Form}";
+        if (ClientTokens.Intersect(operators.Select(static token => token.Secret).Append(ApplicationToken)).Any())
+            yield return "Http:ClientToken must differ from Http:Token and Http:ApplicationToken, which give more rights.";
         if (operators.Any(token => token.Secret == ApplicationToken))
             yield return "Http:ApplicationToken must differ from Http:Token, which is the operator's.";
         foreach (var host in HostNames.Where(static host => Uri.CheckHostName(host) == UriHostNameType.Unknown))
             yield return $"Http:Hosts ('{host}') must be host names without ports, separated by ';'.";
-
-        static bool IsToken(string text) => text.Length is >= 16 and <= 256 && text.All(IsVisible);
-        static bool IsVisible(char letter) => letter is > ' ' and <= '~';
     }
+
+    internal static bool IsToken(string text) => text.Length is >= 16 and <= 256 && text.All(IsVisible);
+
+    private static bool IsVisible(char letter) => letter is > ' ' and <= '~';
 }

@@ -79,7 +79,9 @@ internal sealed class Caller
             return known;
         var connection = context.Features.Get<ConnectionIdentity>() ?? ConnectionIdentity.Unknown;
         var caller = Identify(context.Request, connection, context.RequestServices.GetService<HttpAccess>() ?? new());
-        caller.Connection.Place?.Use(isProven: caller.Kind is CallerKind.Operator or CallerKind.Application);
+        caller.Connection.Place?.Use(
+            isProven: caller.Kind is CallerKind.Operator or CallerKind.Application or CallerKind.TokenClient
+        );
         context.Features.Set(caller);
         return caller;
     }
@@ -95,18 +97,25 @@ internal sealed class Caller
     /// </remarks>
     internal bool MaySpeakFor(ClientId client) => !IsOverTls || Client == client;
 
+    /// <summary>Gets the secret in the header <c>Authorization</c>; null if there is none.</summary>
+    internal static string? BearerOf(HttpRequest request) =>
+        request.Headers.Authorization.ToString() is var header
+        && header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
+            ? header[TokenScheme.Length..].Trim()
+            : null;
+
     private static Caller Identify(HttpRequest request, ConnectionIdentity connection, HttpAccess access)
     {
         var host = request.Host.Host;
         var isLocalName = host.Length == 0 || IsLocalName(host); // only non-browser callers omit the host
-        var header = request.Headers.Authorization.ToString();
-        var token = header.StartsWith(TokenScheme, StringComparison.OrdinalIgnoreCase)
-            ? header[TokenScheme.Length..].Trim()
-            : null;
-        var named = Array.Find(access.Operators, known => IsToken(token, known.Secret));
+        var token = BearerOf(request);
+        var named = Array.Find(access.Operators, known =>
+            IsToken(token, known.Secret) || IsToken(token, known.Session)
+        );
         CallerKind? holder =
             IsToken(token, access.ApplicationToken) ? CallerKind.Application
             : named is not null ? CallerKind.Operator
+            : access.ClientTokens.Any(known => IsToken(token, known)) ? CallerKind.TokenClient
             : null;
         var isLocal =
             connection.IsLocal
@@ -149,7 +158,7 @@ internal sealed class Caller
             || (IPAddress.TryParse(name.Trim('[', ']'), out var address) && IPAddress.IsLoopback(address));
     }
 
-    private static bool IsToken(string? sent, string expected) =>
+    internal static bool IsToken(string? sent, string expected) =>
         sent is not null
         && expected.Length > 0
         && CryptographicOperations.FixedTimeEquals(HashOf(sent), HashOf(expected));
@@ -173,7 +182,10 @@ internal enum CallerKind
     /// <summary>A program with the application's token, which reaches only grains, under their rules of access.</summary>
     Application,
 
-    /// <summary>The silo's operator, or a program of theirs, on the same machine.</summary>
+    /// <summary>A program with a token for the client port, where it must sign its requests with its own key.</summary>
+    TokenClient,
+
+    /// <summary>Any program on the silo's machine, if the owner has opened the HTTP API.</summary>
     LocalOperator,
 
     /// <summary>The silo's operator, on any machine: the request has the token.</summary>

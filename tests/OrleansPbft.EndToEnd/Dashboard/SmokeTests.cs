@@ -54,10 +54,31 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
     }
 
     [Fact]
+    public async Task The_consoles_link_signs_in_one_tab_once()
+    {
+        var silo = await silos.GetAsync(TestHost.DefaultAccess);
+        await using var console = ProgramProcess.Start(
+            "Client",
+            ["--endpoint", $"{silo.Address}", "status", "dashboard"]
+        );
+        var link = new Uri(await console.LineAsync("http"));
+
+        await using var page = await browser.OpenAsync(link);
+        await page.PutAsync("link", "signed in");
+        await page.Page.ReloadAsync();
+        await page.WaitUntilLiveAsync();
+        await using var other = await browser.OpenAsync(link, isLive: false);
+
+        Assert.DoesNotContain("sign-in", page.Page.Url, StringComparison.Ordinal);
+        await Expect(other.Page.Locator("#token-reason"))
+            .ToHaveTextAsync("This link was already used, or has expired.");
+    }
+
+    [Fact]
     [Trait("Category", "Nightly")]
     public async Task The_page_asks_for_the_token_and_keeps_it_in_its_tab_only()
     {
-        var silo = await silos.GetAsync(Elsewhere, $"--Pbft:Http:Token={Token}");
+        var silo = await silos.GetAsync(Elsewhere, $"Pbft__Http__Token={Token}");
         await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
         var token = page.Page.GetByLabel("Token", new() { Exact = true });
 
@@ -65,7 +86,7 @@ public sealed class SmokeTests(SharedSilos silos, BrowserFixture browser)
         await token.PressAsync("Enter");
         await Expect(page.Page.Locator("#token-reason")).ToHaveTextAsync("This is not the silo's token.");
         await page.Page.GetByRole(AriaRole.Button, new() { Name = "Cancel" }).ClickAsync();
-        await Expect(page.Banner).ToContainTextAsync("shows nothing without its token");
+        await Expect(page.Banner).ToContainTextAsync("You are not signed in");
         await Expect(page.Page.Locator("#replica-rows tr")).ToHaveCountAsync(0);
 
         await page.Page.ReloadAsync();

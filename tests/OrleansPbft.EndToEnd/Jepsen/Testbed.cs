@@ -91,8 +91,8 @@ internal sealed class Testbed(History history, string artifacts) : IAsyncDisposa
                 "Grains,KeyValueStore",
                 .. founders.SelectMany(member => (string[])["--address", $"{Network.AddressOf(member)}:{PeerPort}"]),
             ],
-            settings: [$"--Pbft:Http:Token={Token}", "--Pbft:FaultInjection:Enabled=true"],
-            environment: [ProgramProcess.Optimizing]
+            settings: ["--Pbft:FaultInjection:Enabled=true"],
+            environment: [ProgramProcess.Optimizing, ("Pbft__Http__Token", Token)]
         );
         Federation.ProgramOf = ProgramOf;
         Federation.Launcher = member => [.. Network.Enter(member), .. this[member].WithClock];

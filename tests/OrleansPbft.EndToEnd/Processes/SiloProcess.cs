@@ -48,16 +48,23 @@ internal sealed class SiloProcess : IAsyncDisposable
 
     public static Task<SiloProcess> StartAsync(params string[] settings) => StartAsync(settings, []);
 
+    /// <param name="settings">Arguments, or variables such as <c>Pbft__Http__Token=...</c>.</param>
     public static async Task<SiloProcess> StartAsync(
         string[] settings,
         (string Name, string Value)[] environment,
         string program = "Silo"
     )
     {
+        var variables = Array.FindAll(settings, static setting =>
+            setting.StartsWith("Pbft__", StringComparison.Ordinal)
+        );
         var process = ProgramProcess.Start(
             program,
-            ["--Urls=http://127.0.0.1:0", NoRotation, InMemory, .. settings],
-            environment
+            ["--Urls=http://127.0.0.1:0", NoRotation, InMemory, .. settings.Except(variables)],
+            [
+                .. environment,
+                .. variables.Select(static text => text.Split('=', 2)).Select(static pair => (pair[0], pair[1])),
+            ]
         );
         await process.LineAsync("Serving.");
         var line = await process.LineAsync("  HTTP API");

@@ -54,7 +54,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
     [Trait("Category", "Long")]
     public async Task A_later_start_adds_the_other_members_with_the_same_kind_command_and_settings()
     {
-        var first = await StartAsync(Serve, "--orleans", "--setting", "A:B=c d", "--member", "replica-2", "--json");
+        var first = await StartAsync(Serve, "--orleans", "--setting", "Pbft:B=c d", "--member", "replica-2", "--json");
         var second = await RunAsync("start", "--replicas", "7", "--json");
 
         Assert.Empty(JsonFields.Problems("cluster start", first.Json));
@@ -62,7 +62,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         Assert.Equal(["replica-0", "replica-1", "replica-3"], Names(second, "started"));
         Assert.Contains("has keys already. Ignored: --replicas.", second.Errors, StringComparison.Ordinal);
         Assert.Equal(
-            [$"Serving. --config {Silo(3).FullName} --Pbft:Silos:File=../silos.json --A:B=c d"],
+            [$"Serving. --config {Silo(3).FullName} --Pbft:Silos:File=../silos.json --Pbft:B=c d"],
             Silo(3).ReadLog()
         );
         var founded = ClusterFile.Load(Path.Combine(Folder, "cluster.json")).Current;
@@ -284,6 +284,8 @@ public sealed class ClusterCommandTests : IAsyncDisposable
         "has no member erin. Its members are replica-0, replica-1, replica-2, replica-3."
     )]
     [InlineData("start --setting Durability", "'Durability' is not a setting.")]
+    [InlineData("start --setting ConnectionStrings:Bank=x", "the variable ConnectionStrings__Bank")]
+    [InlineData("start --setting Pbft:Http:ClientToken=x", "could read the token")]
     [InlineData("start --setting Pbft:Http:Token=x", "could read the token")]
     [InlineData("start --setting Pbft:Http:ApplicationToken=x", "could read the token")]
     [InlineData("start --orleans --access Listed", "Only a federation can serve listed clients.")]

@@ -17,7 +17,7 @@ public sealed class LineCompleterTests
     [InlineData("help keys s", "show sign silo")]
     [InlineData(
         "keys ",
-        "admin allow assemble client consent id identity init journal list member remove show sign silo"
+        "admin allow assemble client consent id identity init journal list member remove show sign silo token"
     )]
     [InlineData("cluster ", "import journal list recover start stop upgrade")]
     [InlineData("cluster journal inspect --kin", "--kind")]

@@ -210,6 +210,7 @@ public sealed class HostTests
     internal static InProcessTestClusterBuilder Builder(short silos) =>
         new InProcessTestClusterBuilder(silos)
             .ConfigureHost(static host => host.Services.AddPbftSerializer())
+            .ConfigureSiloHost(static (_, host) => host.OpenAccess())
             .ConfigureSilo(
                 static (_, silo) =>
                     silo.UseSmallDirectoryCache()

@@ -104,6 +104,7 @@ internal sealed partial class ProgramProcess : IAsyncDisposable
             .. arguments,
         ];
         var start = CreateStartInfo(command[0], command[1..]);
+        start.Environment["Pbft__Client__OpenAccess"] = "All"; // TestHost.DefaultAccess overrides this
         foreach (var (name, value) in ShortLived.Concat([.. environment]))
             start.Environment[name] = value;
         return new(Process.Start(start)!);

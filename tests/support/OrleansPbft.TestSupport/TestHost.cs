@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Orleans.Configuration;
@@ -5,14 +6,18 @@ using Orleans.Configuration;
 namespace OrleansPbft.Tests;
 
 /// <summary>Builds, starts and stops the hosts of silos in the test's process.</summary>
-/// <remarks>A host reads neither files nor environment variables, and logs nothing unless the test adds a logger.</remarks>
+/// <remarks>A host reads neither files nor environment variables, and logs nothing unless the test adds a logger.
+/// It asks for no token, unless its settings have <see cref="DefaultAccess"/>.</remarks>
 internal static class TestHost
 {
+    public const string OpenAccessKey = "Pbft:Client:OpenAccess";
+    public const string DefaultAccess = $"--{OpenAccessKey}=";
+
     /// <summary>Builds a silo without starting it.</summary>
     /// <param name="settings">Settings, as on a command line.</param>
     public static IHost BuildSilo(Action<ISiloBuilder> configure, params string[] settings) =>
         new DirectoryStoppingHost(
-            Host.CreateEmptyApplicationBuilder(new() { Args = settings })
+            Host.CreateEmptyApplicationBuilder(new() { Args = [$"--{OpenAccessKey}=All", .. settings] })
                 .UseOrleans(silo =>
                 {
                     configure(silo.UseSmallDirectoryCache());
@@ -50,6 +55,10 @@ internal static class TestHost
         silo.Configuration["Pbft:JournalDirectory"] ??= ":memory:";
         return silo;
     }
+
+    /// <summary>Lets a host that <see cref="BuildSilo"/> has not made ask for no token.</summary>
+    public static void OpenAccess(this IHostApplicationBuilder host) =>
+        host.Configuration.AddInMemoryCollection([new(OpenAccessKey, "All")]);
 
     public static async Task StopAndDisposeAsync(this IHost host)
     {

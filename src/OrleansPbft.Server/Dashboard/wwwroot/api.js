@@ -20,6 +20,12 @@ export function setToken(token) {
   sessionStorage.setItem(tokenKey, token);
 }
 
+/** Exchanges the single-use code of a link for a token. Throws an ApiError if the silo refuses the code. */
+export async function signIn(code) {
+  const response = await send('/v1/dashboard/sessions', { method: 'POST', headers: {} }, code);
+  setToken((await response.json()).token);
+}
+
 /** Runs an action and ignores API errors, because the banner already shows when the silo does not answer. */
 export async function ignoreSilence(act) {
   try {
@@ -112,10 +118,10 @@ async function exchange(method, path, body, user) {
 }
 
 /** Sends a request, with the token if this tab has one. Throws an ApiError unless the response is a success. */
-async function send(path, request) {
+async function send(path, request, token = sessionStorage.getItem(tokenKey)) {
   // Replace characters outside printable ASCII, for which fetch may throw. No valid token contains them, so the silo
   // then reports a wrong token.
-  if (hasToken()) request.headers.Authorization = `Bearer ${sessionStorage.getItem(tokenKey).replace(/[^ -~]/g, '?')}`;
+  if (token !== null) request.headers.Authorization = `Bearer ${token.replace(/[^ -~]/g, '?')}`;
   let response;
   try {
     response = await fetch(path, { ...request, cache: 'no-store' });

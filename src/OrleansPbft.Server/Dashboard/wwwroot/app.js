@@ -14,7 +14,7 @@ import { follow } from './live.js';
 import { MembersPanel } from './members.js';
 import { ProtocolPanel } from './protocol.js';
 import { ReplicaNames } from './replicas.js';
-import { currentRoute } from './routes.js';
+import { currentRoute, signInCode } from './routes.js';
 import { StoreForm } from './store.js';
 import { TraceStrip } from './traces.js';
 
@@ -118,7 +118,7 @@ function showState(state) {
     polling: ['every 2 s', 'This silo already has the most event streams that Pbft:Http:MaxEventStreams allows. The page asks it every 2 s instead.'],
     off: ['every 2 s', 'This silo records nothing (Pbft:Telemetry:Recorder is false), so there are no diagrams and no rates.'],
     lost: ['reconnecting', 'The silo does not answer. Reconnecting. You see its last known state.'],
-    locked: ['no access', 'This silo shows nothing without its token. Reload the page to enter it.'],
+    locked: ['no access', 'You are not signed in. Open the link that “pbft status dashboard” prints, or reload the page to enter a token.'],
     forbidden: ['no access', 'This silo shows its dashboard only on its own machine. To see it from elsewhere, set Pbft:Http:Token there.'],
   }[state];
   setAttribute(document.body, 'data-connection', state);
@@ -147,7 +147,10 @@ function setUpHeader() {
 }
 
 setUpHeader();
+const code = signInCode();
+if (code !== undefined) history.replaceState(null, '', location.pathname);
 addEventListener('hashchange', () => {
+  if (signInCode() !== undefined) location.reload(); // a new link was pasted into this tab
   showRoute();
   const { trace } = currentRoute();
   if (trace === undefined) return;
@@ -165,5 +168,5 @@ follow({
   },
   trace: (item) => traces.add(item),
   askForToken: (reason) => ask(byId('token-dialog'), reason),
-});
+}, code);
 setInterval(() => ignoreSilence(() => health.refresh()), healthMs);

@@ -1,7 +1,7 @@
 // Follows the silo's server-sent events, and reconnects. Asks the user for the operator's token if the silo requires
 // it.
 
-import { ApiError, openEvents, read, readIfAny, setToken } from './api.js';
+import { ApiError, openEvents, read, readIfAny, setToken, signIn } from './api.js';
 
 const retryFirstMs = 500;
 const retryMaxMs = 5000;
@@ -16,11 +16,20 @@ const silenceMs = 5000;
 
 /** Follows a silo until the page is closed, or until the user declines to give the token.
   *  on.state gets 'live', 'polling' (the silo answers, but has no stream to spare), 'off' (the silo records nothing), 'lost',
-  *  'locked' (the silo requires its token) or 'forbidden' (the silo has no token, and is on another machine).
+  *  'locked' (the silo requires its token) or 'forbidden' (the silo is open only to its own machine).
   *  on.status, on.live, on.protocol and on.trace get documents.
   *  on.begin is called for each new connection, before its first document. Nothing waits for it.
-  *  on.askForToken(reason) returns what the user enters, or null. */
-export async function follow(on) {
+  *  on.askForToken(reason) returns what the user enters, or null.
+  *  code is the single-use code of the link that has opened the page, if any. */
+export async function follow(on, code) {
+  let refusal = null;
+  try {
+    if (code !== undefined) await signIn(code);
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error;
+    refusal = error.message; // shown only if this tab has not signed in before
+  }
+
   let retryMs = retryFirstMs;
   for (;;) {
     try {
@@ -36,7 +45,8 @@ export async function follow(on) {
       const isLocked = error.status === 401 || error.code === 'operator-only';
       on.state(isLocked ? 'locked' : error.status === 403 ? 'forbidden' : 'lost');
       if (isLocked) {
-        const token = await on.askForToken(error.code === 'token-required' ? null : error.message);
+        const token = await on.askForToken(refusal ?? (error.code === 'token-required' ? null : error.message));
+        refusal = null;
         if (token === null) return;
         setToken(token);
       } else {

@@ -23,6 +23,11 @@ export function currentRoute() {
   return { view: 'protocol', trace: /^[nvc]\d+$/.test(view) ? view : undefined };
 }
 
+/** The code of a link that signs in, as in #sign-in=CODE; undefined if the address has none. */
+export function signInCode() {
+  return /^#sign-in=(.+)/.exec(location.hash)?.[1];
+}
+
 /** Unlike decodeURIComponent, this accepts a percent sign that somebody has typed. */
 function decode(part) {
   return new URLSearchParams(`part=${part.replace(/[+&]/g, encodeURIComponent)}`).get('part');

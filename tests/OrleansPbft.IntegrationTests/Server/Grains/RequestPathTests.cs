@@ -50,6 +50,7 @@ public sealed class RequestPathTests
         var (builder, started) = (new InProcessTestClusterBuilder(4), -1);
         builder.ConfigureSilo(static (_, silo) => silo.UseSmallDirectoryCache());
         builder.ConfigureSiloHost(static (_, host) => host.Logging.ClearProviders());
+        builder.ConfigureSiloHost(static (_, host) => host.OpenAccess());
         builder.ConfigureSilo(
             (_, silo) =>
                 Observe(

@@ -148,13 +148,12 @@ public sealed class OwnHostTests : IAsyncDisposable
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(false, Token, "token-required")]
-    [InlineData(false, "", "no-token", Traits = ["Category", "Nightly"])]
-    [InlineData(true, Token, "token-required", Traits = ["Category", "Nightly"])]
+    [InlineData(false, "")]
+    [InlineData(false, Token, Traits = ["Category", "Nightly"])]
+    [InlineData(true, "", Traits = ["Category", "Nightly"])]
     public async Task Only_the_endpoints_for_clients_probes_and_browsers_are_open_to_non_operators(
         bool isFederation,
-        string token,
-        string refusal
+        string token
     )
     {
         var app = await StartAsync(
@@ -166,8 +165,6 @@ public sealed class OwnHostTests : IAsyncDisposable
                     : silo.UseSingleSiloClustering().AddPbftLocalCluster().AddPbftEndpoints("http://127.0.0.1:0"),
             token
         );
-        if (token.Length == 0)
-            _http.DefaultRequestHeaders.Add("X-Forwarded-For", "192.0.2.1"); // from another machine
         var open = new SortedSet<string>(StringComparer.Ordinal);
         var refused = new List<string>();
 
@@ -181,7 +178,7 @@ public sealed class OwnHostTests : IAsyncDisposable
                 using var answer = await _http.SendAsync(request, Cancelled);
                 if (
                     (await answer.Content.ReadAsStringAsync(Cancelled)).Contains(
-                        $"\"code\":\"{refusal}\"",
+                        "\"code\":\"token-required\"",
                         StringComparison.Ordinal
                     )
                 )
@@ -191,7 +188,8 @@ public sealed class OwnHostTests : IAsyncDisposable
             }
         }
 
-        Assert.Equal(["/", "/health/live", "/health/ready", "/pbft/v1/client", "/v1/cluster", "/v1/epochs"], open);
+        Assert.Equal(isFederation, open.Remove("/pbft/v1/client")); // it only refers clients to the federation's port
+        Assert.Equal(["/", "/health/live", "/health/ready", "/v1/cluster", "/v1/epochs"], open);
         Assert.Contains("GET /v1/kv/{key}", refused);
         Assert.Equal(isFederation, refused.Contains("GET /v1/links"));
     }

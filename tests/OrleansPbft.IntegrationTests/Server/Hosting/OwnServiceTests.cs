@@ -25,6 +25,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
                 "--Logging:LogLevel:Default=Warning",
                 "--Pbft:MaxRequestBytes=32768",
                 "--Pbft:JournalDirectory=:memory:",
+                $"--{TestHost.OpenAccessKey}=All",
             ],
             Configure,
             _output,

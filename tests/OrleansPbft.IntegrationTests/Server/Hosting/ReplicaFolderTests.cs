@@ -26,11 +26,13 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
 
     [Theory]
     [InlineData(null, Token)]
+    [InlineData("", Token)]
     [InlineData("the-token-of-a-setting", "the-token-of-a-setting")]
     public void The_token_is_read_from_its_file_unless_a_setting_has_one(string? setting, string expected)
     {
         WriteToken(Token + "\n", UnixFileMode.UserRead);
         WriteToken("the-applications-token", UnixFileMode.UserRead, ConfigFolder.ApplicationToken);
+        WriteToken("the-token-of-clients", UnixFileMode.UserRead, ConfigFolder.ClientToken);
         using var configuration = new ConfigurationManager();
         configuration.AddCommandLine(setting is null ? [] : [$"--{TokenKey}={setting}"]);
 
@@ -39,6 +41,7 @@ public sealed class ReplicaFolderTests : IAsyncLifetime
         Assert.Empty(_problems);
         Assert.Equal(expected, configuration[TokenKey]);
         Assert.Equal("the-applications-token", configuration["Pbft:Http:ApplicationToken"]);
+        Assert.Equal("the-token-of-clients", configuration["Pbft:Http:ClientToken"]);
     }
 
     [Fact]

@@ -68,8 +68,8 @@ public sealed class OperatorAccessTests : IAsyncLifetime
         foreach (var endpoint in Server.Endpoints.OfType<RouteEndpoint>())
         {
             var route = endpoint.RoutePattern.RawText!;
-            // OwnHostTests lists what is public.
-            if (endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null)
+            // OwnHostTests lists what is public. Clients sign their own requests.
+            if (endpoint.Metadata.GetMetadata<IAllowAnonymous>() is not null || route == Core.LinkFrame.ClientPath)
                 continue;
             foreach (var method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? ["GET"])
             {

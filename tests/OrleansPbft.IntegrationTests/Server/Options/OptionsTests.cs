@@ -17,6 +17,7 @@ public sealed class OptionsTests
             ClientConsole.ConsoleSettings.EndpointKey,
             ClientConsole.ConsoleSettings.FolderKey,
             ClientConsole.ConsoleSettings.TokenKey,
+            Gateway.OpenAccessSetting.Key,
             "Urls",
             EndpointSettings.ShutdownTimeoutKey,
         ];
@@ -326,13 +327,13 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_57()
+    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_59()
     {
         var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
 
         Assert.Equal(Settings.Order(), common.Concat(advanced).Order());
         Assert.Equal(12, common.Length);
-        Assert.InRange(Settings.Length, 12, 57);
+        Assert.InRange(Settings.Length, 12, 59);
     }
 
     [Fact]

@@ -155,6 +155,8 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
                 if (await StatusOfAsync("a-strangers-token", line) != Unauthorized)
                     continue; // OwnHostTests lists what is open to everybody
                 using var answer = await silo.SendAsync(Application, line);
+                if (answer.StatusCode == Unauthorized)
+                    continue; // this route wants the code of a link
                 if (
                     answer.IsSuccessStatusCode
                     || !(await answer.Content.ReadAsStringAsync(Cancelled)).Contains(
