@@ -23,12 +23,7 @@ try
     builder.UseOrleans(silo =>
         silo
         // In production: your own clustering.
-        .UseFileClustering(
-                Path.Combine(folder, "silos.json"),
-                "warehouse",
-                siloPort: 11111 + replica,
-                gatewayPort: 30000 + replica
-            )
+        .UseFileClustering(Path.Combine(folder, "silos.json"), "warehouse", siloPort: 11111 + replica, gatewayPort: 0)
             .AddPbftOrleansClusterMember(Path.Combine(folder, $"replica-{replica}"))
             .UseReplicaTls()
     );
@@ -46,7 +41,7 @@ catch (Exception refused) when (refused is OptionsValidationException or CannotJ
 }
 catch (AddressInUseException)
 {
-    Console.Error.WriteLine($"Another program uses port {11111 + replica} or {30000 + replica}. Stop that program.");
+    Console.Error.WriteLine($"Another program uses port {11111 + replica}. Stop that program.");
     return 1;
 }
 

@@ -23,6 +23,7 @@ public static class PbftOrdinarySiloExtensions
     {
         ArgumentNullException.ThrowIfNull(builder);
         builder.Services.AddPbftSerializer().AddSingleton<RefusingGrainActivator>();
+        OrleansPortCheck.AddTo(builder.Services); // Orleans forwards a stranger's calls to the replicas' silos
         // Registered before Orleans' own activator, which would fail with a misleading error about the constructor's
         // parameters.
         builder.Services.Insert(

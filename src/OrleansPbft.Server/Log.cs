@@ -254,7 +254,14 @@ internal static partial class Log
     [LoggerMessage(
         1477,
         LogLevel.Warning,
-        "The programs of this account cannot find the silo's token. Set XDG_STATE_HOME to a writable folder, or set Pbft:Http:Token. {Problem}"
+        "The programs of this account cannot find the silo's own tokens, and need configured ones. To avoid that, set XDG_STATE_HOME to a writable folder. {Problem}"
     )]
     public static partial void TokensNotPublished(this ILogger log, string problem);
+
+    [LoggerMessage(
+        1478,
+        LogLevel.Warning,
+        "Refused an Orleans client without TLS. To admit every program on this machine, set Pbft:Client:OpenAccess=OrleansPorts.{More}"
+    )]
+    public static partial void OrleansClientRefused(this ILogger log, string more);
 }

@@ -163,4 +163,24 @@ public sealed class OrleansClusterTests
             .BeginAnother(3, "--Pbft:Silos:File=cluster.json/silos.json")
             .AssertRefusesAsync(1, "The list of this cluster's silos cannot be read");
     }
+
+    [Fact]
+    public async Task By_default_neither_the_gateway_nor_the_client_port_admits_a_stranger()
+    {
+        await using var silos = await Federation.CreateAsync(
+            settings: [TestHost.DefaultAccess],
+            isOneOrleansCluster: true
+        );
+        await silos.StartAsync(0);
+        using var stranger = new TcpClient();
+        using var http = new HttpClient { BaseAddress = silos.EndpointOf(0) };
+        var cancelled = TestContext.Current.CancellationToken;
+
+        await stranger.ConnectAsync(IPAddress.Loopback, silos.GatewayOf(0), cancelled);
+        using var answer = await http.GetAsync("/pbft/v1/client", cancelled);
+
+        Assert.Equal(0, await stranger.GetStream().ReadAsync(new byte[1], cancelled).AsTask().InTime());
+        await silos[0].SaidAsync("Refused an Orleans client", "OpenAccess=OrleansPorts");
+        Assert.Equal(HttpStatusCode.Unauthorized, answer.StatusCode);
+    }
 }

@@ -84,14 +84,14 @@ public static class PbftSiloBuilderExtensions
     /// </exception>
     /// <exception cref="InvalidOperationException">The silo has replicas already.</exception>
     /// <remarks>
-    /// Anybody who can reach the silo's Orleans port can end the process, unless you also call <c>UseReplicaTls</c>. If
-    /// the member's replica already runs on another silo, the host's start fails with a
+    /// The host's start fails with an <see cref="OptionsValidationException"/> if one of Orleans' ports is neither on
+    /// loopback nor secured with TLS, as by <c>UseReplicaTls</c>. If the member's replica already runs on another silo, the host's start fails with a
     /// <see cref="CannotJoinException"/>.
     /// </remarks>
     /// <example>
     /// <code>
     /// builder.UseOrleans(silo =>
-    ///     silo.UseFileClustering("silos.json", "bank", siloPort: 11111, gatewayPort: 30000)
+    ///     silo.UseFileClustering("silos.json", "bank", siloPort: 11111, gatewayPort: 0)
     ///         .AddPbftOrleansClusterMember("cluster/replica-0")
     ///         .UseReplicaTls());
     /// </code>

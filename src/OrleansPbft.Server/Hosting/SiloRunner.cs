@@ -6,6 +6,7 @@ using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
+using OrleansPbft.Gateway;
 
 namespace OrleansPbft.Server;
 
@@ -45,7 +46,9 @@ internal static class SiloRunner
                 app.Lifetime.StopApplication();
             };
             await health.WaitForLocalClusterAsync();
-            var banner = ActivatorUtilities.CreateInstance<StartupBanner>(app.Services).Describe([.. app.Urls], isTerminal);
+            var banner = ActivatorUtilities
+                .CreateInstance<StartupBanner>(app.Services)
+                .Describe([.. app.Urls], isTerminal);
             StandardStreams.WriteWithoutBlocking(output, banner);
             await app.WaitForShutdownAsync();
             return Environment.ExitCode == SiloExitCode.Upgrade ? SiloExitCode.Upgrade
@@ -190,6 +193,8 @@ internal static class SiloRunner
                     .UseReplicaTls(folder, Path.ChangeExtension(folder.PathOf(settings.Silos.File), ".epochs.json"))
                     .AddReplica(folder),
             };
+            if (folder is not null && !isFederation && !settings.Open.HasFlag(OpenAccess.OrleansPorts))
+                GatewayGuard.AddTo(silo.Services);
             configure?.Invoke(silo);
         });
         builder.AddEndpoints(settings, isFederation ? folder : null);

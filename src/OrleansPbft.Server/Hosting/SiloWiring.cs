@@ -94,6 +94,7 @@ internal static class SiloWiring
         services.TryAddSingleton(new PbftSilo(CanHostGrains: IGrainsModule.Deployed is not null));
         EscapingLogger.AddTo(services);
         services.TryAddSingleton<SkippedMembers>();
+        OrleansPortCheck.AddTo(services);
         services.TryAddSingleton<IPbftClient>(static provider => new ClientGrainProxy(
             ClientGrainProxy.NewGrain(provider.GetRequiredService<IGrainFactory>(), "injected"),
             provider.GetRequiredService<SkippedMembers>(),

@@ -26,8 +26,9 @@ public static class Examples
         builder.UseOrleans(silo =>
             silo
             // In production, use your own clustering.
-            .UseFileClustering("warehouse/silos.json", "warehouse", siloPort: 11111, gatewayPort: 30000)
+            .UseFileClustering("warehouse/silos.json", "warehouse", siloPort: 11111, gatewayPort: 0)
                 .AddPbftOrleansClusterMember("warehouse/replica-0")
+                .UseReplicaTls()
         );
     }
 }

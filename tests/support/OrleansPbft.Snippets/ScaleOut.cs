@@ -34,7 +34,7 @@ public static class Examples
     {
         builder.UseOrleans(silo =>
         {
-            silo.UseRedisClustering("redis:6379");
+            silo.UseRedisClustering("redis:6379").ConfigureEndpoints(siloPort: 11111, gatewayPort: 0);
             if (builder.Configuration["Replica"] is { } folder)
                 silo.AddPbftOrleansClusterMember(folder); // on four silos
 

@@ -49,6 +49,9 @@ internal abstract class FederationRig<TSilo>(string root, int replicas, int port
     /// <summary>The address of a silo's HTTP API.</summary>
     public Uri EndpointOf(int replica) => new($"http://127.0.0.1:{port + portsInRange + replica}");
 
+    /// <summary>The port for Orleans clients, if the silos are one Orleans cluster.</summary>
+    public int GatewayOf(int replica) => HiddenPortOf(replica);
+
     /// <summary>Starts the silo of a replica, and waits until it serves.</summary>
     public Task StartAsync(int replica, params string[] settings)
     {
