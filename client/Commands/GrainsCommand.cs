@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class GrainsCommand
 {
     public static Command Create(CommandContext context) =>
-        new("grains", "Read the data of grains; manage roles and the outbox.")
+        new("grains", "Read the data of grains; manage roles, the outbox and failed work.")
         {
             CreateKeys(context),
             IndexCommands.CreateFind(context),
@@ -23,6 +23,7 @@ internal static class GrainsCommand
             HistoryCommands.CreateProve(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
+            FailedWorkCommand.Create(context),
             QuarantineCommand.Create(context),
         };
 

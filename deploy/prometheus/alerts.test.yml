@@ -360,6 +360,9 @@ tests:
       - { series: 'pbft_scheduled_age_seconds{instance="b"}', values: 0x6 60+60x3 0x10 }
       - { series: 'pbft_outbox_age_seconds{instance="a"}', values: 0+60x20 }
       - { series: 'pbft_outbox_age_seconds{instance="b"}', values: 59x20 }
+      - { series: 'pbft_scheduled_failed{instance="a"}', values: 0 2x19 }
+      - { series: 'pbft_scheduled_failed{instance="b"}', values: 0x20 }
+      - { series: 'pbft_scheduled_gaps{instance="b"}', values: 0 1x19 }
     promql_expr_test:
       - eval_time: 5m
         expr: *firing
@@ -369,6 +372,7 @@ tests:
         exp_samples:
           - { labels: '{alertname="PbftScheduledWorkLate"}', value: 1 }
           - { labels: '{alertname="PbftOutboxLate"}', value: 1 }
+          - { labels: '{alertname="PbftWorkFailed"}', value: 2 }
 
   - name: Links are down, flap, queue and drop
     interval: 1m

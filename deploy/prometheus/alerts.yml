@@ -275,6 +275,15 @@ groups:
           summary: Scheduled work has waited for {{ $value | humanizeDuration }}, says {{ $labels.instance }}.
           remedy: '"pbft doctor" names the method. Read "pbft docs health waiting-work".'
 
+      - alert: PbftWorkFailed
+        expr: pbft_scheduled_failed > 0 or pbft_scheduled_gaps > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: One-way calls or stream items have failed, says {{ $labels.instance }}.
+          remedy: '"pbft grains failed list" shows them. Read "pbft docs health failed-work".'
+
       - alert: PbftOutboxLate
         expr: pbft_outbox_age_seconds > 60
         for: 5m

@@ -38,6 +38,26 @@ internal static class BacklogFindings
             );
         }
 
+        if (FindMedian(status, static health => health.FailedWork, static count => count) is > 0 and var kept)
+        {
+            yield return new(
+                "work-failed",
+                null,
+                $"One-way calls and stream items that have failed, and are kept: {kept}.",
+                "'pbft grains failed list' shows them with their errors. Remove the cause, and run 'pbft grains failed retry' (see 'pbft docs health failed-work')."
+            );
+        }
+
+        if (FindMedian(status, static health => health.StreamGaps, static count => count) is > 0 and var gaps)
+        {
+            yield return new(
+                "stream-gaps",
+                null,
+                $"Subscriptions that have missed items, because there was no room to keep those: {gaps}.",
+                "'pbft grains failed list' shows the gaps. Make up for the items, and run 'pbft grains failed discard' (see 'pbft docs health failed-work')."
+            );
+        }
+
         if (FindMedian(status, static health => health.OldestRequest) is { } sent && sent.AgeSeconds >= minSeconds)
         {
             yield return new(

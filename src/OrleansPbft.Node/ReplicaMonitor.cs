@@ -101,6 +101,8 @@ internal sealed class ReplicaMonitor(
             Storage = _hasStepped ? DescribeStorage() : null,
             OldestWork = DescribeWaiting(_backlog?.OldestWork),
             OldestHeld = DescribeWaiting(_backlog?.OldestHeld),
+            FailedWork = _backlog?.FailedWork.Kept is > 0 and var kept ? kept : null,
+            StreamGaps = _backlog?.FailedWork.Gaps is > 0 and var gaps ? gaps : null,
             OldestRequest = DescribeWaiting(_backlog?.OldestRequest),
             UnindexedGrains = _backlog?.UnindexedGrains is > 0 and var unindexed ? unindexed : null,
             UnmigratedGrains = _backlog?.UnmigratedGrains is > 0 and var unmigrated ? unmigrated : null,

@@ -89,6 +89,8 @@ internal sealed class ReplicatedGrainService(
 
     public WaitingWork? OldestHeld => Feature<WorkBacklog>().OldestHeld;
 
+    public FailedWorkCount FailedWork => Feature<WorkBacklog>().Failed;
+
     public WaitingWork? OldestRequest => Feature<OutboxBacklog>().Oldest;
 
     public long UnindexedGrains => Feature<IndexBacklog>().Unindexed;

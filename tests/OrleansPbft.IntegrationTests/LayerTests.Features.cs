@@ -145,10 +145,10 @@ public sealed partial class LayerTests
     {
         const string Expected = """
             BatchFeature CallIdSweeper ClassPeriod ClientDirectory EventEraser EventErasure EventLog EventSegment
-            EventSegments FairQueue GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan
+            EventSegments FailedWorkStore FairQueue GrainHold GrainMetadata GrainOutcomeApplier GrainPath GrainRecord GrainScan
             HeldHead HeldWork HistoryHeader HistoryStore HistorySweeper Hold IdempotencyStore IndexBacklog IndexCatalog
             IndexDrop IndexFill IndexStore Lane LaneHead MemberKeys MigrationBacklog MigrationProgress MigrationScan
-            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore OwnerFill QueuedWork Reminder
+            OneWayCall OperationNotes OutboxBacklog OutboxCallback OutboxRequest OutboxStore OwnerFill QueuedWork Refund Reminder
             ReminderClock ScheduledWork SpentId StoredAnswer StoredEntry StoredEvent StoredRecords StreamItem
             StreamPath Subscriptions UpgradePoll WorkBacklog WorkOrigin WorkScheduler WorkStore
             """;

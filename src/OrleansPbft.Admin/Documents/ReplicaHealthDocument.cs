@@ -87,6 +87,12 @@ public sealed record ReplicaHealthDocument
     /// <summary>Work held for an index, a migration or another build. Its name states why. Null for none.</summary>
     public WaitingWorkDocument? OldestHeld { get; init; }
 
+    /// <summary>The one-way calls and stream items that have failed, and wait for a member. Null for none.</summary>
+    public long? FailedWork { get; init; }
+
+    /// <summary>The subscriptions that have missed items, because there was no room to keep those. Null for none.</summary>
+    public long? StreamGaps { get; init; }
+
     /// <summary>The oldest unanswered request from a grain to an external system. Null if there is none.</summary>
     public WaitingWorkDocument? OldestRequest { get; init; }
 

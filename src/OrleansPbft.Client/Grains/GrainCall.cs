@@ -198,6 +198,14 @@ internal sealed record GrainCall(
         With(nameof(Answer), request, answer, signature);
 
     /// <summary>
+    /// Submits a member's signed decision to retry or to discard failed work. The result is how many more members must
+    /// discard the work, or null if there is no such work.
+    /// </summary>
+    /// <param name="decision">A <c>WorkDecision</c>, which the project of the replicated grains declares.</param>
+    public static GrainCall DecideWork(object decision, byte[] signature) =>
+        With(nameof(DecideWork), decision, signature);
+
+    /// <summary>
     /// Asks for the page of <see cref="ClientInfo"/>s that follows a client id. An empty page ends the list.
     /// </summary>
     public static GrainCall ListClients(string after) => With(nameof(ListClients), after);

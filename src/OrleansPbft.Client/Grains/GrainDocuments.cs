@@ -108,6 +108,10 @@ internal sealed record GrainUser(string Name, string[] Roles);
 /// <param name="Since">When the work was first due, in microseconds of agreed time. That may be in the future.</param>
 internal sealed record WaitingWork(string Name, long Since);
 
+/// <param name="Kept">The one-way calls and stream items that have failed, and wait for a member's decision.</param>
+/// <param name="Gaps">The subscriptions that have missed items.</param>
+internal sealed record FailedWorkCount(long Kept, long Gaps);
+
 /// <summary>Reports the backlog of a service's scheduled work and of its outbox.</summary>
 internal interface IBacklogSource
 {
@@ -116,6 +120,9 @@ internal interface IBacklogSource
 
     /// <summary>Old work that cannot run yet, with its cause in its name; null if no work is held. Thread-safe.</summary>
     WaitingWork? OldestHeld { get; }
+
+    /// <summary>Thread-safe.</summary>
+    FailedWorkCount FailedWork { get; }
 
     /// <summary>The oldest unanswered request of the outbox; null for none. Thread-safe.</summary>
     WaitingWork? OldestRequest { get; }

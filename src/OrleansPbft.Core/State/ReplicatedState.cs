@@ -406,6 +406,7 @@ internal sealed class ReplicatedState
         return new(default, time, sequence, Position: 0, Seed: 0)
         {
             IsStateFull = Size >= options.MaxStateBytes,
+            IsStateNearlyFull = Size >= StateQuota.NearLimit(options.MaxStateBytes),
             Quota = Quota,
             FormatVersion = options.FormatVersion,
         };

@@ -86,6 +86,12 @@ internal sealed class GrainOutcomeApplier(
         var read = OperationNotes.Read(notes);
         if (read.Member is not null)
             Growth.Add(read.Member, changes.Sum(row => IsCommon(row.After) ? 0L : row.After.Size - row.Before.Size));
+        if (read.Refund is var (payer, bytes))
+        {
+            Growth.Add(payer, -bytes);
+            Growth.Add(read.Member, bytes);
+        }
+
         foreach (var feature in Features)
             feature.OnApplied(context with { Member = read.Member }, changes);
         Follow(read);

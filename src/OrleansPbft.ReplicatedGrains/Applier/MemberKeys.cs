@@ -15,6 +15,12 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
     /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
     public ImmutableArray<ClientId> Clients { get; init; } = [];
 
+    /// <summary>How many members are a quorum. A unit test may have too few members for a cluster.</summary>
+    public int Quorum => Keys.IsEmpty ? Names.Length : new ClusterSize(Names.Length).Quorum;
+
+    public bool HasSigned(string member, SigningInput statement, byte[] signature) =>
+        Names.IndexOf(member) is >= 0 and var i && (Keys.IsEmpty || statement.IsSignedBy(Keys[i], signature));
+
     /// <summary>The member name of a replica in a local cluster.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");
 }

@@ -27,14 +27,22 @@ internal enum OperationEffects : byte
     RanScheduled = 16,
 }
 
+/// <summary>Freed bytes that are credited to the member who has paid for them, and not to the operation's member.</summary>
+/// <param name="Member">Null if they were charged to nobody.</param>
+internal sealed record Refund(string? Member, long Bytes);
+
 /// <summary>What a replica must know of an operation that it applies without running it.</summary>
-/// <remarks>Encoded: effects (u8) ‖ count ‖ topic* ‖ the member, if any. An operation that has failed without writes has no bytes.</remarks>
+/// <remarks>
+/// Encoded: effects (u8) ‖ count ‖ topic* ‖ the member, if any. From FormatVersion 2 on, a refund may follow: its member
+/// ‖ its bytes. A missing member is then empty. An operation that has failed without writes has no bytes.
+/// </remarks>
 /// <param name="Topics">The <see cref="GrainOperation.Topics"/>, which wake subscribers.</param>
 /// <param name="Member">The <see cref="OperationContext.Member"/>.</param>
 internal readonly record struct OperationNotes(
     OperationEffects Effects,
     IReadOnlyCollection<string> Topics,
-    string? Member = null
+    string? Member = null,
+    Refund? Refund = null
 )
 {
     public static OperationNotes None => new(OperationEffects.None, []);
@@ -50,7 +58,8 @@ internal readonly record struct OperationNotes(
         return new(
             (OperationEffects)effects,
             topics,
-            reader.Remaining > 0 ? Encoding.UTF8.GetString(reader.ReadPrefixed().Span) : null
+            reader.Remaining > 0 ? ReadMember(ref reader) : null,
+            reader.Remaining > 0 ? new(ReadMember(ref reader), reader.ReadVarint()) : null
         );
     }
 
@@ -60,7 +69,14 @@ internal readonly record struct OperationNotes(
         bytes.WriteVarint(Topics.Count);
         foreach (var topic in Topics)
             bytes.WritePrefixed(Encoding.UTF8.GetBytes(topic));
-        if (Member is not null)
-            bytes.WritePrefixed(Encoding.UTF8.GetBytes(Member));
+        if (Member is not null || Refund is not null)
+            bytes.WritePrefixed(Encoding.UTF8.GetBytes(Member ?? ""));
+        if (Refund is null)
+            return;
+        bytes.WritePrefixed(Encoding.UTF8.GetBytes(Refund.Member ?? ""));
+        bytes.WriteVarint(Refund.Bytes);
     }
+
+    private static string? ReadMember(ref WireReader reader) =>
+        reader.ReadPrefixed() is { IsEmpty: false } name ? Encoding.UTF8.GetString(name.Span) : null;
 }

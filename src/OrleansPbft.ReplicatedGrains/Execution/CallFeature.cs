@@ -54,6 +54,9 @@ internal abstract class CallFeature
     /// <summary>Names the <see cref="Hold.Cause"/> of scheduled work that has failed; null if the feature knows none.</summary>
     public virtual string? FindHoldCause(RunningCall call) => null;
 
+    /// <summary>True if the scan lists a grain as one that it could not migrate.</summary>
+    public virtual bool HasFailedMigration(RunningCall call, GrainPath grain) => false;
+
     /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
     public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
 

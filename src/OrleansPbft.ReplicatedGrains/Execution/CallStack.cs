@@ -210,6 +210,11 @@ internal sealed class CallStack(GrainTransaction transaction, CallBudget budget,
             }
             catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
             {
+                var hasThrown =
+                    budget.Failure is null
+                    && !transaction.IsStateFull
+                    && failure.GetBaseException() is not (PbftMigrationPendingException or PbftIndexNotReadyException);
+                transaction.Call.Unmigrated ??= (call.Path, hasThrown);
                 throw budget.Replace(MigrationInvocation.Refuse(call.Path, next, failure));
             }
 

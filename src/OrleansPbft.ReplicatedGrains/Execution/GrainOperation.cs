@@ -40,7 +40,12 @@ internal sealed class GrainOperation(OperationContext context)
     /// <summary>True if the operation may enlarge a state that has reached its quota.</summary>
     public bool IsExemptFromQuota { get; set; }
 
-    public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[], Context.Member);
+    /// <summary>False under FormatVersion 1, which has no rows for <see cref="FailedWork"/>, and bounds held items.</summary>
+    public bool KeepsWork => Context.FormatVersion >= 2;
+
+    public Refund? Refund { get; set; }
+
+    public OperationNotes Notes => new(Effects, _topics ?? (IReadOnlyCollection<string>)[], Context.Member, Refund);
 
     /// <summary>
     /// Traces of the first 100 calls, in the order in which they began. Only operators see the traces.

@@ -55,6 +55,9 @@ internal sealed class RunningCall(GrainRunner runner, GrainOperation? ordered, I
     /// <summary>Names the last migration that the call has had to run within its own limits; null for none.</summary>
     public string? Migration { get; set; }
 
+    /// <summary>The grain whose migration has stopped the call, and whether that migration is known to fail.</summary>
+    public (GrainPath Grain, bool HasFailed)? Unmigrated { get; set; }
+
     /// <summary>
     /// Set if a read waits for new events. The replica then holds the reply back until one of these
     /// <see cref="GrainOperation.Topics"/> gets an event. Null if the reply can be sent at once.

@@ -1,6 +1,6 @@
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The work that a grain has scheduled, or that is held for it, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
+/// <summary>The work that a grain has scheduled, or that is held or has failed, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
 /// <remarks>
 /// The right to read a state must not reveal who has called, or with what. So this record omits the caller, the
 /// arguments, and the key of a call's receiver.
@@ -10,6 +10,8 @@ internal sealed record GrainWork(
     List<WaitingReminder> Reminders,
     List<WaitingCall> OneWayCalls,
     List<HeldCall> Held,
+    List<FailedCall> Failed,
+    List<StreamGap> Gaps,
     bool HasMore
 )
 {
@@ -22,25 +24,45 @@ internal sealed record GrainWork(
     /// <summary>The most stored bytes that are decoded for one list. The arguments of one call can fill a batch.</summary>
     public const int MaxBytes = 256 << 10;
 
+    public bool IsEmpty => this is { Reminders: [], OneWayCalls: [], Held: [], Failed: [], Gaps: [] };
+
     /// <summary>
     /// Adds the work to a state's JSON object. It halves the lists until the result fits, and adds nothing if even empty
     /// lists do not fit.
     /// </summary>
     public byte[] AddTo(byte[] state, int maxBytes)
     {
-        var record = GrainRecord.Join([(Member, StoredRecords.Encode(this))]);
+        var record = GrainRecord.Join([(Member, Encode())]);
         var own = ValueWriter.ConvertToJson(record, dropsLabels: true, "The waiting work");
         byte[] both = "{}"u8.SequenceEqual(state) ? own : [.. state[..^1], (byte)',', .. own[1..]];
         if (both.Length <= maxBytes)
             return both;
-        return Reminders is [] && OneWayCalls is [] && Held is []
+        return IsEmpty
             ? state
             : new GrainWork(
                 Reminders[..(Reminders.Count / 2)],
                 OneWayCalls[..(OneWayCalls.Count / 2)],
                 Held[..(Held.Count / 2)],
+                Failed[..(Failed.Count / 2)],
+                Gaps[..(Gaps.Count / 2)],
                 HasMore: true
             ).AddTo(state, maxBytes);
+    }
+
+    /// <remarks>Without failed work, the result is the one that all builds of FormatVersion 1 agree on.</remarks>
+    private byte[] Encode()
+    {
+        List<(string, ReadOnlyMemory<byte>)> members =
+        [
+            ("reminders", StoredRecords.Encode(Reminders)),
+            ("oneWayCalls", StoredRecords.Encode(OneWayCalls)),
+            ("held", StoredRecords.Encode(Held)),
+        ];
+        if (Failed is not [])
+            members.Add(("failed", StoredRecords.Encode(Failed)));
+        if (Gaps is not [])
+            members.Add(("gaps", StoredRecords.Encode(Gaps)));
+        return GrainRecord.Join([.. members, ("hasMore", StoredRecords.Encode(HasMore))]);
     }
 }
 

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text.Json.Serialization;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -7,7 +8,12 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Cause">What the work waits for, such as "the index Asset.Owner". It shows no key and no value.</param>
 /// <param name="Place">Orders the work in a channel of held work. It is about the number of bytes that came before it.</param>
 /// <param name="Attempts">How often in a row the work has been tried.</param>
-internal sealed record Hold(string Cause, long Place, int Attempts);
+[JsonDerivedType(typeof(GrainHold), "grain")]
+internal record Hold(string Cause, long Place, int Attempts);
+
+/// <summary>Holds work that needs another grain, whose migration has failed. Work that does not need that grain overtakes it.</summary>
+/// <param name="Grain">The path of that grain. The work has a channel of its own for it.</param>
+internal sealed record GrainHold(string Cause, long Place, int Attempts, string Grain) : Hold(Cause, Place, Attempts);
 
 /// <summary>Lists the first work of a channel of held work, or held work without a channel.</summary>
 /// <param name="Row">The key under which the work is stored.</param>
@@ -24,12 +30,6 @@ internal sealed class HeldWork(ServiceState state)
     /// <summary>The prefix of each <see cref="HeldHead"/>, under its grain.</summary>
     public const string Heads = "~held/";
 
-    /// <summary>The bound of the held items of one subscription. It equals the retention of a stream's log.</summary>
-    public const int MaxBytes = 16 << 20;
-
-    /// <summary>What a smaller item counts, so that the bound also limits the number of rows.</summary>
-    public const int MinItemBytes = 1 << 10;
-
     /// <summary>The cause of work that the current classes cannot read.</summary>
     public const string Unreadable = "a build that can read it";
 
@@ -37,6 +37,8 @@ internal sealed class HeldWork(ServiceState state)
     public const string BuildKey = "~held-by";
 
     private const string WakeKey = "~wake"; // the first head that is still to be woken
+    private const int MaxBytesInVersion1 = 16 << 20; // of the held items of one subscription
+    private const int MinItemBytes = 1 << 10; // what a smaller item counts in a place
     private const int MaxWokenBytes = 32 << 10;
     private const int MaxComparedHeads = 100;
 
@@ -64,40 +66,46 @@ internal sealed class HeldWork(ServiceState state)
     public static string RemovalOf(ScheduledWork work) => Removal.NameOf("work", $"{work.Grain}.{work.Method}");
 
     /// <summary>Stores work that has failed for a cause that will pass.</summary>
-    /// <param name="due">The work as it was in its queue.</param>
-    public void Hold(RunningCall call, ScheduledWork due, ScheduledWork work, string cause)
+    /// <param name="failed">The other grain whose failed migration is that cause; null for none.</param>
+    public void Hold(TakenWork taken, string cause, GrainPath? failed)
     {
+        var (call, work) = (taken.Call, taken.Work);
         var now = call.Ordered!.Context.Timestamp;
-        _scheduled.Add(ChargeHolder(call, due, work).Held(cause, now), now);
+        var aside =
+            failed is null || work.Channel is null || (work.Hold as GrainHold)?.Grain == $"{failed}"
+                ? null
+                : new GrainHold(cause, Place: 0, Attempts: 1, $"{failed}");
+        if (aside is null || !TryAppend(taken, channel: work with { Hold = aside }))
+        {
+            var held = taken.ChargeHolder().Held(cause, now);
+            _scheduled.Add(held with { Hold = aside ?? held.Hold }, now);
+        }
+
         if (DigestOf(call.Classes, call.Runner.Settings.Removals) is var build && state.Get<string>(BuildKey) != build)
             state.Put(BuildKey, build);
     }
 
     /// <summary>Stores work behind the held work of its sender or stream and its receiver. Returns false if there is none.</summary>
-    /// <inheritdoc cref="Hold" path="/param"/>
-    public bool TryAppend(RunningCall call, ScheduledWork due, ScheduledWork work)
+    public bool TryAppend(TakenWork taken) => taken.Work.Hold is null && TryAppend(taken, channel: taken.Work);
+
+    /// <summary>Stops work that reaches a grain for which earlier work of its sender or stream and its receiver waits.</summary>
+    /// <remarks>The grain may be migrated by now, and the earlier work not yet woken.</remarks>
+    public void RequireTurn(GrainTransaction transaction, GrainPath reached)
     {
-        if (work.Hold is not null || _scheduled.FindHeldBefore(work) is not var (first, last, lastBytes))
-            return false;
-        var place = last.Hold!.Place + Math.Max(lastBytes, MinItemBytes);
-        var held = ChargeHolder(call, due, work) with
-        {
-            Hold = new(first.Hold!.Cause, place, Attempts: 0),
-            Postponements = 0,
-        };
-        var stored = held.Behind(
-            last,
-            isFull: place - first.Hold.Place >= MaxBytes || call.Ordered!.Context.IsStateFull
-        );
-        _scheduled.Append(stored);
-        if (!ReferenceEquals(stored, held) && stored.Hold!.Place == place) // the receiver may have no error handler
-            call.Runner.Observer?.OnFailed(
-                work.Title(),
-                new OperationRejectedException(
-                    $"The subscriber misses this item and the next ones, because there is no room to hold them while it waits for {first.Hold.Cause}. See 'pbft docs grain-calls held-work'."
-                )
-            );
-        return true;
+        if (
+            transaction
+                is not {
+                    Work: { Channel: not null, Hold: not GrainHold } work,
+                    Call.Ordered: { KeepsWork: true } ordered
+                }
+            || reached == work.Path
+            || _scheduled.FindHeldBefore(work with { Hold = new GrainHold("", 0, 0, $"{reached}") })
+                is not var (first, _, _)
+        )
+            return;
+        ordered.WaitsFor = first.Hold!.Cause;
+        transaction.Call.Unmigrated ??= (reached, HasFailed: true);
+        throw transaction.Budget.Abort($"Earlier work for {work.Path} waits for {first.Hold.Cause}.");
     }
 
     /// <summary>Has the next polls try all held work again.</summary>
@@ -127,11 +135,31 @@ internal sealed class HeldWork(ServiceState state)
             state.Put(WakeKey, key);
     }
 
-    private ScheduledWork ChargeHolder(RunningCall call, ScheduledWork due, ScheduledWork work)
+    /// <param name="channel">The work, with a hold that selects the channel.</param>
+    private bool TryAppend(TakenWork taken, ScheduledWork channel)
     {
-        var holder = due.FindHolder(state);
-        call.Ordered!.ChargeTo(WorkOrigin.Parse(holder)?.Member);
-        return work with { Origin = holder };
+        if (_scheduled.FindHeldBefore(channel) is not var (first, last, lastBytes))
+            return false;
+        var (call, work) = (taken.Call, taken.ChargeHolder());
+        var place = last.Hold!.Place + Math.Max(lastBytes, MinItemBytes);
+        var held = work with { Hold = first.Hold! with { Place = place, Attempts = 0 }, Postponements = 0 };
+        var isFull = call.Ordered!.KeepsWork
+            ? !taken.HasRoom
+            : place - first.Hold.Place >= MaxBytesInVersion1 || call.Ordered.Context.IsStateFull;
+        var stored = held.Behind(last, isFull);
+        _scheduled.Append(stored);
+        if (ReferenceEquals(stored, held))
+            return true;
+        if (call.Ordered.KeepsWork)
+            new FailedWorkStore(state).AddToGap(work.Miss()!);
+        if (stored.Hold!.Place == place)
+            call.Runner.Observer?.OnFailed(
+                work.Title(),
+                new OperationRejectedException(
+                    $"The subscriber misses this item and the next ones, because there is no room to hold them while it waits for {first.Hold.Cause}. See 'pbft docs grain-calls held-work'."
+                )
+            );
+        return true;
     }
 
     /// <summary>Digests what decides whether stored work can be read, or is given up. No code of the application runs.</summary>

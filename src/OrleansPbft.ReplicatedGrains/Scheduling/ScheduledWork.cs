@@ -47,7 +47,7 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     public ScheduledWork Held(string cause, Instant now) =>
         BackOff(now, Hold?.Attempts ?? 0) with
         {
-            Hold = new(cause, Hold?.Place ?? 0, (Hold?.Attempts ?? 0) + 1),
+            Hold = Hold is null ? new(cause, 0, 1) : Hold with { Cause = cause, Attempts = Hold.Attempts + 1 },
             Postponements = 0,
         };
 
@@ -81,18 +81,24 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>False if no upgrade is to blame for a <see cref="FindLoss"/>, so that waiting would not help.</summary>
     public virtual bool WasReadable(GrainTransaction transaction) => true;
 
-    /// <summary>Who pays if this work is held. Ask the work as it was in its queue.</summary>
-    public virtual string? FindHolder(ServiceState state) => Origin;
+    /// <summary>The origin of the subscription for which the work was sent; null if its sender has chosen the receiver.</summary>
+    public virtual string? FindSubscriber(ServiceState state) => null;
+
+    /// <summary>Returns what to keep of work that has failed, and that <see cref="AfterFailure"/> does not follow up.</summary>
+    public virtual FailedWork? Keep(string error) => null;
+
+    /// <summary>Returns the record of a gap in place of this work; null for work that is kept even without room.</summary>
+    public virtual FailedWork? Miss() => null;
 
     /// <summary>Returns the work that reports that this work will never run; null if the log is enough.</summary>
     public virtual ScheduledWork? GiveUp(string error) => null;
 
     /// <summary>Returns the work to hold behind earlier work. Work whose channel has a bound may return a report in its place.</summary>
     /// <param name="last">The last work that is held in the channel. Returning its <see cref="Hold.Place"/> replaces it.</param>
-    /// <param name="isFull">True if the channel has reached <see cref="HeldWork.MaxBytes"/>, or the state its quota.</param>
+    /// <param name="isFull">True if there is no room to hold the work.</param>
     public virtual ScheduledWork Behind(ScheduledWork last, bool isFull) => this;
 
-    /// <summary>Returns the work to schedule after this work has failed, such as a retry; null to give up.</summary>
+    /// <summary>Returns the work to schedule after this work has failed, such as a retry; null for none.</summary>
     public virtual ScheduledWork? AfterFailure(Instant now, string error) => null;
 
     /// <summary>Delays the work for another try, with exponential backoff from 1 s to 1 h.</summary>
@@ -244,6 +250,8 @@ internal sealed record OneWayCall(
     public static string ChannelOf(string sender) => $"grain {sender}";
 
     public override string Describe() => "one-way call";
+
+    public override FailedWork Keep(string error) => new(this, error, Missed: 0, Discards: []);
 
     public override void Run(GrainTransaction transaction) => transaction.RunOneWay(this);
 

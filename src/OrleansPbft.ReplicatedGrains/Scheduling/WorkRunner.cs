@@ -38,10 +38,11 @@ internal sealed class WorkRunner(GrainRunner runner)
     private TriedCall RunItem(RunningCall call, GrainOperation ordered, WorkScheduler scheduler, ScheduledWork due)
     {
         ordered.ChargeTo(WorkOrigin.Parse(due.Origin)?.Member);
+        var size = _state.Size;
         var work = scheduler.Take(due);
-        var taken = _state.Save();
+        var (taken, savepoint) = (new TakenWork(call, due, work, size - _state.Size), _state.Save());
         var effects = ordered.Effects = Ran | work.Effects;
-        if (TryGiveUpRemoved(work) || new HeldWork(_state).TryAppend(call, due, work))
+        if (TryGiveUpRemoved(work) || new HeldWork(_state).TryAppend(taken))
             return Complete(call, work);
         try
         {
@@ -56,28 +57,51 @@ internal sealed class WorkRunner(GrainRunner runner)
         }
         catch (OperationRejectedException failure)
         {
-            _state.RollbackTo(taken);
+            _state.RollbackTo(savepoint);
             var cause = FindHoldCause(call, work);
-            _state.RollbackTo(taken); // reading arguments may have run constructors
+            _state.RollbackTo(savepoint); // reading arguments may have run constructors
             call.Reset(effects);
             call.Steps += GrainPrices.StepsPerFailure;
-            var error = ordered.OnFailed(failure);
-            var isGivenUp =
-                cause == HeldWork.Unreadable
-                && work.Hold is not null
-                && runner.Settings.Removals.Allows(HeldWork.RemovalOf(work));
-            if (isGivenUp)
-                scheduler.Retry(work.GiveUp(error));
-            else if (cause is not null)
-                new HeldWork(_state).Hold(call, due, work, cause);
-            else
-                scheduler.Retry(work.AfterFailure(ordered.Context.Timestamp, error));
+            var fate = FollowUp(scheduler, taken, cause, ordered.OnFailed(failure));
             // An index or a migration that is under way is not a fault, and a failed one is reported separately.
             if (ordered.WaitsFor is null)
-                runner.Observer?.OnFailed(isGivenUp ? $"{work.Title()}, which is given up," : work.Title(), failure);
+                runner.Observer?.OnFailed(fate is null ? work.Title() : $"{work.Title()}, which is {fate},", failure);
             return Complete(call, work);
         }
     }
+
+    /// <summary>Holds, retries, keeps or gives up work that has failed.</summary>
+    /// <param name="cause">See <see cref="FindHoldCause"/>.</param>
+    /// <returns>What has become of the work, for the log; null if it is tried again, or goes to an error handler.</returns>
+    private string? FollowUp(WorkScheduler scheduler, TakenWork taken, string? cause, string error)
+    {
+        var (work, ordered) = (taken.Work, taken.Call.Ordered!);
+        if (
+            cause == HeldWork.Unreadable
+            && work.Hold is not null
+            && runner.Settings.Removals.Allows(HeldWork.RemovalOf(work))
+        )
+        {
+            scheduler.Retry(work.GiveUp(error));
+            return "given up";
+        }
+
+        if (cause is not null)
+            new HeldWork(_state).Hold(taken, cause, FindFailedGrain(taken));
+        else if (work.AfterFailure(ordered.Context.Timestamp, error) is { } next)
+            scheduler.Retry(next);
+        else if (ordered.KeepsWork)
+            return new FailedWorkStore(_state).Keep(taken, error) ? "kept" : "part of a gap";
+        return null;
+    }
+
+    /// <summary>Finds the grain other than the receiver whose failed migration has stopped the work; null for none.</summary>
+    private GrainPath? FindFailedGrain(TakenWork taken) =>
+        taken.Call is { Ordered.KeepsWork: true, Unmigrated: var (grain, hasFailed) }
+        && grain != taken.Work.Path
+        && (hasFailed || Array.Exists(runner.Features, feature => feature.HasFailedMigration(taken.Call, grain)))
+            ? grain
+            : null;
 
     /// <summary>Returns true if an approved upgrade has removed the type of the work's grain.</summary>
     private bool TryGiveUpRemoved(ScheduledWork work)

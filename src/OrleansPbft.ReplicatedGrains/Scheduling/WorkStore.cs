@@ -41,6 +41,7 @@ internal sealed class WorkStore(ServiceState state)
             new(PollKey, OnImport.Rebuild),
             new(FairQueue.Prefix, OnImport.Rebuild),
             .. HeldWork.Rows,
+            .. FailedWorkStore.Rows,
         ];
 
     public FairQueue Lanes { get; } = new(state);
@@ -111,7 +112,7 @@ internal sealed class WorkStore(ServiceState state)
         state.PutBytes(prefix + id, stored);
     }
 
-    /// <summary>Finds the held work of the same sender or stream and the same receiver; null if there is none.</summary>
+    /// <summary>Finds the held work of the same sender or stream, receiver and <see cref="GrainHold"/>; null if there is none.</summary>
     public (ScheduledWork First, ScheduledWork Last, int LastBytes)? FindHeldBefore(ScheduledWork work)
     {
         if (work.Channel is null || !state.Keys(HeldChannels + work.Path.Prefix).Any())
@@ -212,7 +213,7 @@ internal sealed class WorkStore(ServiceState state)
     }
 
     /// <summary>
-    /// Finds a grain's first reminders by name, the first one-way calls in its channel, and the work that is held for it.
+    /// Finds a grain's first reminders by name, the first one-way calls in its channel, and its held and failed work.
     /// Other work is stored only under its time or its stream, so finding it would take a scan.
     /// </summary>
     /// <param name="copy">Receives the rows that were read, so that it yields the same answer; null for none.</param>
@@ -232,7 +233,10 @@ internal sealed class WorkStore(ServiceState state)
             .ConvertAll(static entry => WaitingCall.Of(entry.Value));
         var held = ReadFirst<HeldHead>(HeldWork.Heads + grain.Prefix)
             .ConvertAll(static entry => HeldCall.Of(entry.Value));
-        return reminders is [] && calls is [] && held is [] && !hasMore ? null : new(reminders, calls, held, hasMore);
+        var failed = ReadFirst<FailedCall>(FailedWorkStore.CallsOf(grain)).ConvertAll(static entry => entry.Value);
+        var gaps = ReadFirst<StreamGap>(FailedWorkStore.GapsOf(grain)).ConvertAll(static entry => entry.Value);
+        var work = new GrainWork(reminders, calls, held, failed, gaps, hasMore);
+        return work.IsEmpty && !hasMore ? null : work;
 
         List<(string Key, T Value)> ReadFirst<T>(string prefix)
         {
@@ -280,7 +284,10 @@ internal sealed class WorkStore(ServiceState state)
     private static string HeadKeyOf(ScheduledWork held) => HeldWork.Heads + held.Path.Prefix + held.SortKey;
 
     private static string HeldChannelOf(ScheduledWork work) =>
-        ChannelOf(work.Channel!, HeldChannels + work.Path.Prefix);
+        ChannelOf(
+            work.Hold is GrainHold hold ? $"{hold.Grain.Length} {hold.Grain} {work.Channel}" : work.Channel!,
+            HeldChannels + work.Path.Prefix
+        );
 
     /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
     private static string ChannelOf(string name, string channels = Channels) =>

@@ -86,6 +86,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// <summary>Makes the replicas behave as if the state had reached its quota.</summary>
     internal bool IsStateFull { get; set; }
 
+    internal int FormatVersion { get; set; } = FormatVersions.Newest;
+
     /// <summary>The rows of the first replica.</summary>
     internal ServiceState Values => _first.Values;
 
@@ -128,7 +130,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// including the work that they make due in turn. After an <see cref="Import"/>, it also migrates the grains and fills new indexes.
     /// </summary>
     /// <exception cref="PbftOperationException">
-    /// Some of the work failed, in which case the rest has still run. Or work was still due after 100,000 items.
+    /// Some of the work failed, in which case the rest has still run. Or work was still due after 100,000 items. A failed
+    /// one-way call, and a failed stream item that no error handler takes, waits for <see cref="RetryFailedWork"/>.
     /// </exception>
     /// <exception cref="ReplicasDisagreeException">
     /// The replicas differ on some of the work. That work is postponed, as in a cluster, and the rest has run.
@@ -163,6 +166,43 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                     .SplitDetails(firstFailure?.Message ?? "Reminders or one-way calls cause each other without end.")
                     .Message
             );
+    }
+
+    /// <summary>
+    /// Runs the failed one-way calls and stream items again, the oldest first, as <c>pbft grains failed retry --all</c>
+    /// does. The work that they schedule waits for <see cref="RunScheduledWork"/>.
+    /// </summary>
+    /// <returns>How many have run.</returns>
+    /// <exception cref="PbftOperationException">Some have failed again, and stay stored. The rest has still run.</exception>
+    public int RetryFailedWork()
+    {
+        var kept = Array.FindAll(ListFailedWork(), static failed => failed.Missed == 0);
+        (OperationResult Result, Exception? Thrown)? first = null;
+        foreach (var failed in kept)
+        {
+            if (Decide(new(Members[0], failed.Id, Discards: false)) is { Status: not ExecutionStatus.Done } result)
+                first ??= (result, LastFailure);
+        }
+
+        LastFailure = first?.Thrown?.InnerException;
+        if (first is var (refusal, _))
+            throw new PbftOperationException(
+                refusal.Status,
+                GrainClient.SplitDetails(Encoding.UTF8.GetString(refusal.Data.Span)).Message
+            );
+        return kept.Length;
+    }
+
+    /// <summary>Discards the failed one-way calls and stream items, and the gaps of subscriptions, as all members would.</summary>
+    /// <returns>How many there were.</returns>
+    public int DiscardFailedWork()
+    {
+        var all = ListFailedWork();
+        foreach (
+            var decision in all.SelectMany(_ => Members, (failed, member) => new WorkDecision(member, failed.Id, true))
+        )
+            PbftOperationException.ThrowUnlessDone(Decide(decision));
+        return all.Length;
     }
 
     /// <summary>
@@ -361,6 +401,15 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     internal JsonElement Run(GrainCall call, bool isReadOnly) =>
         new GrainClient(this).AskAsync(call, isReadOnly, CancellationToken.None).GetAwaiter().GetResult().Value;
 
+    private FailedWork[] ListFailedWork()
+    {
+        lock (_gate)
+            return [.. new FailedWorkStore(Values).All];
+    }
+
+    private OperationResult Decide(WorkDecision decision) =>
+        Run(GrainCall.DecideWork(decision, []).Encode(), Client, isOrdered: true);
+
     private void RequireNoCalls([CallerMemberName] string method = "")
     {
         if (_sequence > 0)
@@ -439,7 +488,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
                 [.. Members],
                 IsStateFull: IsStateFull,
                 AllowedRemovals: _removals,
-                Seed: _isForImport ? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) : null
+                Seed: _isForImport ? BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) : null,
+                FormatVersion: FormatVersion
             );
             var outcomes = GrainStack.Run(() => _replicas.ConvertAll(replica => replica(operation)));
             var first = outcomes[0];

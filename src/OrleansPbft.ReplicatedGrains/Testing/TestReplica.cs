@@ -24,7 +24,8 @@ internal sealed record TestOperation(
     byte[]? Agreed = null,
     bool IsStateFull = false,
     string[]? AllowedRemovals = null,
-    ulong? Seed = null
+    ulong? Seed = null,
+    int FormatVersion = FormatVersions.Newest
 );
 
 /// <summary>Everything about an operation that replicas must agree on.</summary>
@@ -81,6 +82,7 @@ internal sealed class TestReplica : IGrainServiceObserver
             .PublishersIn(values)
             .Select(log => new EventLog(values, log).Latest.Sequence.Value)
             .Concat(new WorkStore(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
+            .Concat(new FailedWorkStore(values).All.Select(static failed => failed.Id.Sequence.Value))
             .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
             .Concat(
                 values
@@ -185,6 +187,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         )
         {
             IsStateFull = operation.IsStateFull,
+            FormatVersion = operation.FormatVersion,
         };
         if (operation.Sequence == 0)
             return new(_state.RunAlone(operation.Operation, context, isRead: true));

@@ -263,6 +263,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
                         : throw new InvalidDataException("The reminder's name or times are out of range.")
                 );
                 break;
+            case { Prefix: FailedWorkStore.ById }:
+                throw new InvalidDataException(
+                    "The line contains failed work. Retry or discard that with 'pbft grains failed' and export again, use 'cluster recover', or delete the line to give it up."
+                );
             case { Prefix: WorkStore.ByTime } or { Import: OnImport.Refuse }:
                 throw new InvalidDataException(
                     "The line contains work that was under way. Export again once that has ended, use 'cluster recover', or delete the line to give it up."

@@ -46,6 +46,7 @@ internal static class GrainsHttpApi
         api.MapGrainsApi();
         api.MapGrainHistoryApi();
         api.MapOutboxApi();
+        api.MapFailedWorkApi();
         api.MapDelete(QuarantineDocument.Path, EndQuarantine)
             .WithTags("Cluster")
             .Produces(StatusCodes.Status204NoContent)

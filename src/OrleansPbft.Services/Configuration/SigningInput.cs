@@ -76,6 +76,10 @@ internal readonly struct SigningInput
     public static SigningInput OutboxAnswer(Guid request, ReadOnlySpan<byte> answer) =>
         Of("answer", request.ToString(), Digest.Of(answer).ToHex());
 
+    /// <summary>The statement with which a member retries or discards failed work of grains. It signs with its voting key.</summary>
+    public static SigningInput WorkDecision(string cluster, ClientId submitter, ReadOnlySpan<byte> decision) =>
+        Of("decide", cluster, submitter.ToString(), Digest.Of(decision).ToHex());
+
     /// <summary>Reconstructs the hash that a replica signs in its CHECKPOINT message.</summary>
     public static SigningInput Checkpoint(ClusterId epoch, ReplicaId signer, CheckpointId id)
     {

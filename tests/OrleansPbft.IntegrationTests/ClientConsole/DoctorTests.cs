@@ -408,6 +408,10 @@ public sealed class DoctorTests
     [InlineData("grains-unindexed", 2, "its getter or their migration has failed: 2.")]
     [InlineData("grains-unmigrated", 0, null)]
     [InlineData("grains-unmigrated", 2, "migration or purge has failed: 2.")]
+    [InlineData("work-failed", 0, null)]
+    [InlineData("work-failed", 2, "have failed, and are kept: 2.")]
+    [InlineData("stream-gaps", 0, null)]
+    [InlineData("stream-gaps", 2, "no room to keep those: 2.")]
     public void The_median_number_of_failed_grains_is_reported(string code, int count, string? cause)
     {
         var status = Status(Healthy(0), Failing(1, count), Failing(2, count), Failing(3, 99));
@@ -421,6 +425,8 @@ public sealed class DoctorTests
                 {
                     UnindexedGrains = code is "grains-unindexed" ? grains : null,
                     UnmigratedGrains = code is "grains-unmigrated" ? grains : null,
+                    FailedWork = code is "work-failed" ? grains : null,
+                    StreamGaps = code is "stream-gaps" ? grains : null,
                 },
             };
     }

@@ -78,7 +78,10 @@ public sealed class StoredFormTests
     {
         Type[] records =
         [
-            typeof(ScheduledWork),
+            typeof(FailedWork),
+            typeof(FailedCall),
+            typeof(StreamGap),
+            typeof(FailedWorkCount),
             typeof(OutboxRequest),
             typeof(ObserverCall),
             typeof(Subscription),

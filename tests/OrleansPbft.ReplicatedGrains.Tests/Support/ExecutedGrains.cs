@@ -28,10 +28,20 @@ internal sealed class ExecutedGrains
         : this(replicas, new() { Cluster = new(4), LedgerMiB = 16 }, services, grains) { }
 
     public ExecutedGrains(int replicas, ProtocolOptions options, IServiceCollection services, params Type[] grains)
+        : this(replicas, options, services, members: null, grains) { }
+
+    /// <param name="members">Those who share the quota, as in a federation; null for none.</param>
+    public ExecutedGrains(
+        int replicas,
+        ProtocolOptions options,
+        IServiceCollection services,
+        QuotaMembers? members,
+        Type[] grains
+    )
     {
         var classes = new GrainClasses(grains, services.BuildServiceProvider());
         Profiler = classes.Profiler;
-        _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes, options))];
+        _states = [.. Enumerable.Range(0, replicas).Select(_ => CreateState(classes, options, members))];
     }
 
     public ReplicatedGrainService Service => (ReplicatedGrainService)_states[0].Services[0];
@@ -189,7 +199,7 @@ internal sealed class ExecutedGrains
         return results;
     }
 
-    private ReplicatedState CreateState(GrainClasses classes, ProtocolOptions options)
+    private ReplicatedState CreateState(GrainClasses classes, ProtocolOptions options, QuotaMembers? members)
     {
         var service = new ReplicatedGrainService(classes, Clock)
         {
@@ -201,6 +211,6 @@ internal sealed class ExecutedGrains
         {
             Retention = 128 << 10,
         };
-        return new(options, default, service, ledger);
+        return new(options, default, service, ledger) { QuotaMembers = members };
     }
 }

@@ -28,7 +28,8 @@ public sealed class GeneratedWorkTests(ITestOutputHelper output) : IDisposable
                 WorkKind.ExplicitItem,
                 WorkKind.Answer
             ),
-            .. Each("waits for earlier work", WorkKind.OneWay, WorkKind.ImplicitItem, WorkKind.ExplicitItem),
+            .. Each("waits for earlier work", WorkKind.OneWay),
+            .. Each("overtakes held work", WorkKind.OneWay, WorkKind.ImplicitItem, WorkKind.ExplicitItem),
             .. Each("is given up", WorkKind.OneWay, WorkKind.Answer),
             .. Each("is refused", WorkKind.AuthorizedOneWay, WorkKind.ExplicitItem),
             "An upgrade is refused",

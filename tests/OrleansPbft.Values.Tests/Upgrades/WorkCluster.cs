@@ -62,6 +62,21 @@ internal sealed class WorkCluster : IGrainServiceObserver
     public void Answer(Guid request, string text) =>
         Run(GrainCall.Answer(request, new MemberAnswer(Member, OutboxStatus.Answered, $"\"{text}\""), []), Key);
 
+    /// <summary>Discards the failed work that has a text in its arguments. Returns false if there is none.</summary>
+    public bool TryDiscard(string text) =>
+        new FailedWorkStore(_service.Values).All.FirstOrDefault(failed =>
+            Encoding.UTF8.GetString(StoredRecords.Encode(failed)).Contains(text, StringComparison.Ordinal)
+        )
+            is { } kept
+        && Run(GrainCall.DecideWork(new WorkDecision(Member, kept.Id, Discards: true), []), Key).GetInt32() == 0;
+
+    public bool IsHeld(string receiver, string text) =>
+        new WorkStore(_service.Values).All.Any(work =>
+            work is StreamItem { Hold: not null } item
+            && item.Key == receiver
+            && Encoding.UTF8.GetString(item.Item.Bytes).Contains(text, StringComparison.Ordinal)
+        );
+
     public string Export() => TestReplica.Export(_service.State);
 
     /// <summary>Runs the members' check of an upgrade.</summary>

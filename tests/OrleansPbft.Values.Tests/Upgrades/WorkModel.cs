@@ -17,6 +17,11 @@ internal sealed record Piece(WorkKind Kind, string Text, string Receiver, string
     /// <summary>True for an item if its subscription has had a revoked key while the item waited.</summary>
     public bool WasForbidden { get; set; }
 
+    /// <summary>True if it calls another grain, and has waited for that grain's broken migration, or behind such a piece.</summary>
+    public bool MayBeOvertaken { get; set; }
+
+    public bool CallsFragile => Text.EndsWith(".call", StringComparison.Ordinal) && Receiver != WorkVersion.Fragile;
+
     /// <summary>What its receiver logs.</summary>
     public string Entry => $"{Text} {Kind}{(Kind == WorkKind.AuthorizedOneWay ? $" {WorkCluster.NameOf(Silo)}" : "")}";
 
@@ -55,6 +60,10 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
         var lines = cluster.Export().Split('\n');
         foreach (var piece in Waiting.Where(static piece => piece.Kind == WorkKind.ExplicitItem))
             piece.WasForbidden |= IsRevoked(piece);
+        foreach (var piece in Waiting)
+            piece.MayBeOvertaken |=
+                piece.CallsFragile
+                && (cluster.Version.IsBroken || FindEarlier(piece, static other => other.MayBeOvertaken) is not null);
         foreach (var line in lines)
         {
             if (ReceiverKey().Match(line) is not { Success: true, Groups: [_, { Value: var receiver }] })
@@ -86,13 +95,14 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
                 piece.Request is not null ? "its answer"
                 : piece.Due > cluster.Now ? "its time"
                 : IsBlocked(piece.Receiver) ? "its grain's migration"
-                : cluster.Version.IsBroken && piece.Text.EndsWith(".call", StringComparison.Ordinal)
-                    ? "another grain's migration"
+                : cluster.Version.IsBroken && piece.CallsFragile ? "another grain's migration"
                 : cluster.Version is { IsBroken: true, Index: > 0 }
                 && piece.Text.EndsWith(".query", StringComparison.Ordinal)
                     ? "a grain that its index lacks"
                 : !IsReadable(piece) && !(IsGivenUp(piece) && Checked.Contains(piece)) ? "its method"
-                : FindEarlier(piece) is not null ? "earlier work"
+                : FindEarlier(piece, other => !IsReadable(other) || !other.MayBeOvertaken || piece.CallsFragile)
+                    is not null
+                    ? "earlier work"
                 : null;
             Assert.True(cause is not null, $"{piece} still waits, without a cause.");
             occurred.Add($"{piece.Kind} waits for {cause}");
@@ -101,13 +111,21 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
 
     private void Arrive(string receiver, string entry)
     {
-        // The error handler is called in place of the first item that waits.
+        // The error handler is called in place of the item that is no longer stored for the receiver.
         var isError = entry == $"error {WorkKind.ExplicitItem}";
         var piece = Waiting.Find(piece =>
-            piece.Receiver == receiver && (isError ? piece.Kind == WorkKind.ExplicitItem : piece.Entry == entry)
+            piece.Receiver == receiver
+            && (
+                isError
+                    ? piece.Kind == WorkKind.ExplicitItem && !cluster.IsHeld(receiver, piece.Text)
+                    : piece.Entry == entry
+            )
         );
         Assert.True(piece is not null, $"{receiver} has got ({entry}), which was not waiting.");
-        Assert.True(FindEarlier(piece) is null, $"{piece} has overtaken {FindEarlier(piece)}.");
+        var earlier = FindEarlier(piece, other => !other.MayBeOvertaken || (piece.CallsFragile && !isError));
+        Assert.True(earlier is null, $"{piece} has overtaken {earlier}.");
+        if (FindEarlier(piece, static _ => true) is not null)
+            occurred.Add($"{piece.Kind} overtakes held work");
         Assert.True(piece.Request is null && piece.Due <= cluster.Now, $"{piece} has run too early.");
         if (isError)
             Assert.True(piece.WasForbidden, $"{piece} has become an error, although its key is not revoked.");
@@ -123,7 +141,11 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
         var isRefused = piece.Kind == WorkKind.AuthorizedOneWay && IsRevoked(piece);
         var report = cluster.Reports.Find(report =>
             (IsGivenUp(piece) && report.Contains($"{name}, which is given up", StringComparison.Ordinal))
-            || (isRefused && report.Contains($"{name}: ", StringComparison.Ordinal))
+            || (
+                isRefused
+                && report.Contains($"{name}, which is kept", StringComparison.Ordinal)
+                && cluster.TryDiscard(piece.Text)
+            )
         );
         Assert.True(report is not null, $"{piece} is lost. The reports are: {string.Join(" | ", cluster.Reports)}");
         cluster.Reports.Remove(report);
@@ -131,12 +153,14 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
         occurred.Add($"{piece.Kind} is {(IsGivenUp(piece) ? "given up" : "refused")}");
     }
 
-    /// <summary>Finds an older piece that must be done first.</summary>
-    private Piece? FindEarlier(Piece piece) =>
+    /// <summary>Finds an older piece of the same source and receiver.</summary>
+    private Piece? FindEarlier(Piece piece, Func<Piece, bool> goesFirst) =>
         Waiting
             .TakeWhile(other => other != piece)
             .FirstOrDefault(other =>
-                piece.Source is not null && (other.Source, other.Receiver) == (piece.Source, piece.Receiver)
+                piece.Source is not null
+                && (other.Source, other.Receiver) == (piece.Source, piece.Receiver)
+                && goesFirst(other)
             );
 
     private bool IsReadable(Piece piece) =>

@@ -45,6 +45,9 @@ internal sealed class MemberQuota
 
     public bool IsAtLimit(string? member) => member is not null && Growth.GetValueOrDefault(member) >= Limit;
 
+    public bool IsNearLimit(string? member) =>
+        member is not null && Growth.GetValueOrDefault(member) >= StateQuota.NearLimit(Limit);
+
     /// <summary>Returns the member that has listed a client, or whose key that is; null for a stranger.</summary>
     public string? MemberOf(ClientId client) =>
         _members.OfPermanentClients.GetValueOrDefault(

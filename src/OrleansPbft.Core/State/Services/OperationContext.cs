@@ -46,6 +46,13 @@ internal readonly record struct OperationContext(
         init;
     }
 
+    /// <summary>Like <see cref="IsStateFull"/>, but true from <see cref="StateQuota.NearLimit"/> on.</summary>
+    public bool IsStateNearlyFull
+    {
+        get => field || IsStateFull || Quota?.IsNearLimit(Member) == true;
+        init;
+    }
+
     /// <summary>Given the context of a request's first operation, returns that of the operation at an index.</summary>
     public OperationContext At(int index) => this with { Position = Position + index, IndexInRequest = index };
 }

@@ -10,6 +10,9 @@ internal static class StateQuota
     /// <summary>The error message for an operation that would enlarge a state at its quota.</summary>
     public static string Refusal => new BuiltInError("state-full").ToString();
 
+    /// <summary>The part of a limit that data may fill which nobody has asked to store. The rest stays free for calls.</summary>
+    public static long NearLimit(long limit) => limit - (limit / 10);
+
     /// <summary>Makes the error message for a grain call that finds the state full.</summary>
     /// <param name="consequence">Stands between the limit that was reached, and the option that raises it.</param>
     public static string Describe(in OperationContext context, string consequence) =>

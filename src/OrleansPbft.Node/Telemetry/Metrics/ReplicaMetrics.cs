@@ -313,6 +313,15 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         Gauge("pbft.scheduled.age", "s", "How long the oldest scheduled work has been due, or 0.", static health =>
             health.OldestWork?.AgeSeconds ?? 0
         );
+        Gauge(
+            "pbft.scheduled.failed",
+            "{call}",
+            "Failed one-way calls and stream items that wait for a member.",
+            static health => health.FailedWork ?? 0
+        );
+        Gauge("pbft.scheduled.gaps", "{gap}", "Subscriptions that have missed items for lack of room.", static health =>
+            health.StreamGaps ?? 0
+        );
         Gauge("pbft.outbox.age", "s", "How long the oldest request of the outbox has waited, or 0.", static health =>
             health.OldestRequest?.AgeSeconds ?? 0
         );

@@ -32,6 +32,9 @@ internal sealed class MigrationFeature : CallFeature
             );
     }
 
+    public override bool HasFailedMigration(RunningCall call, GrainPath grain) =>
+        new MigrationStore(call.State, call.Classes.Get(grain.Name)).FindFailure(grain.Key) is not null;
+
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name == nameof(GrainCall.GetMigrationStatus) ? ServiceJson.Encode(GetStatus(call)) : null;
 

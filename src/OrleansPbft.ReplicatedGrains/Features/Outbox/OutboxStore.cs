@@ -15,8 +15,7 @@ internal sealed record MemberAnswer(string Member, OutboxStatus Status, string T
     public SigningInput InputFor(Guid request) => SigningInput.OutboxAnswer(request, ServiceJson.Encode(this));
 
     public bool IsSigned(MemberKeys members, Guid request, byte[] signature) =>
-        members.Names.IndexOf(Member) is >= 0 and var i
-        && (members.Keys.IsEmpty || InputFor(request).IsSignedBy(members.Keys[i], signature));
+        members.HasSigned(Member, InputFor(request), signature);
 }
 
 /// <summary>A <see cref="MemberAnswer"/> that the replicas have accepted.</summary>

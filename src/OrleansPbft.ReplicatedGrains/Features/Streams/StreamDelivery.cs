@@ -21,6 +21,8 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
 
     public GuidId SubscriptionId => GuidId.GetGuidId(Subscriptions.IdOf(_stream, _grain.Path));
 
+    private bool KeepsWork => _grain.Transaction.Call!.Ordered!.KeepsWork;
+
     private OperationRejectedException Failure =>
         new(
             item.Missed > 0
@@ -47,7 +49,7 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
         var callbacks = _grain.Class.Callbacks;
         if (item.Error is not null)
             return subscription.OnError is null
-                ? Task.CompletedTask
+                ? LeaveUnhandled()
                 : GrainCallbacks.Invoke(callbacks.Get(subscription.OnError, parameters: 1), instance, Failure);
         var onNext = callbacks.Get(subscription.OnNext!, parameters: 2);
         return GrainCallbacks.Invoke(
@@ -59,9 +61,15 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
     }
 
     private Task DeliverTo<T>(IAsyncObserver<T> observer) =>
-        item.Error is null
-            ? observer.OnNextAsync((T)Read(typeof(T))!, StreamPath.TokenOf(item.Published))
-            : observer.OnErrorAsync(Failure);
+        item.Error is null ? observer.OnNextAsync((T)Read(typeof(T))!, StreamPath.TokenOf(item.Published))
+        : KeepsWork && StreamObservers.DelegatesOf(observer) is (_, null) ? LeaveUnhandled()
+        : observer.OnErrorAsync(Failure);
+
+    /// <summary>Fails the delivery of an error that has no handler, so that the item is kept.</summary>
+    private Task LeaveUnhandled() =>
+        KeepsWork
+            ? throw new OperationRejectedException($"{_grain.Path} has no error handler for the stream {_stream}.")
+            : Task.CompletedTask;
 
     private Task DeliverToGrain()
     {

@@ -32,7 +32,7 @@ internal sealed record StreamItem(
     /// </summary>
     public long? SubscribersAsOf { get; init; }
 
-    /// <summary>If above 0, this is the error for so many items that exceeded the bound of held items, from this one on.</summary>
+    /// <summary>If above 0, this is the error for so many items that found no room to be held, from this one on.</summary>
     public long Missed { get; init; }
 
     /// <summary>The <see cref="KnownTypes.NameOf"/> of the stream's type argument.</summary>
@@ -51,7 +51,22 @@ internal sealed record StreamItem(
 
     public override ScheduledWork? GiveUp(string error) => Error is null ? this with { Error = error } : null;
 
-    /// <remarks>One error stands for all consecutive items that exceed the limit for held work.</remarks>
+    public override FailedWork Keep(string error) =>
+        new(this with { Error = null }, Error ?? error, Missed, Discards: []);
+
+    public override FailedWork Miss() =>
+        new(
+            this with
+            {
+                Item = Payload.Null,
+                Error = null,
+            },
+            $"There was no room to keep them. The last one is the item at {Published}.",
+            Missed: 1,
+            Discards: []
+        );
+
+    /// <remarks>One error stands for all consecutive items that find no room.</remarks>
     public override ScheduledWork Behind(ScheduledWork last, bool isFull) =>
         !isFull ? this
         : last is StreamItem { Missed: > 0 } gap ? gap with { Missed = gap.Missed + 1 }
@@ -66,13 +81,8 @@ internal sealed record StreamItem(
             && grain.Callbacks.FindInput(onNext) is null
         );
 
-    /// <remarks>
-    /// The publisher has paid for one copy, which passes to the last subscriber. Otherwise 500 subscribers that cannot
-    /// run could fill the publisher's share of the quota.
-    /// </remarks>
-    public override string? FindHolder(ServiceState state) =>
-        (FindSuccessor(state) is null ? null : new Subscriptions(state).Find(StreamPath.Parse(Name), Path)?.Origin)
-        ?? Origin;
+    public override string? FindSubscriber(ServiceState state) =>
+        new Subscriptions(state).Find(StreamPath.Parse(Name), Path)?.Origin;
 
     public override ScheduledWork? FindSuccessor(ServiceState state) => new Subscriptions(state).NextDelivery(this);
 

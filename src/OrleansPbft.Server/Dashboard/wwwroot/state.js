@@ -34,14 +34,17 @@ export class StatePanel {
   }
 }
 
-function showWaiting({ reminders, oneWayCalls, hasMore }) {
+function showWaiting({ reminders, oneWayCalls, held, failed = [], gaps = [], hasMore }) {
   const describe = (kind, { due, period, failures }) =>
     `${kind}, due ${time(due)}${period ? `, every ${period}` : ''}${failures ? `, failures in a row: ${count(failures)}` : ''}`;
   return el('section', { class: 'collection', 'aria-label': 'Waiting work' },
     el('h3', {}, 'Waiting work'),
     showMembers([
       ...reminders.map((reminder) => [reminder.name, describe('reminder', reminder)]),
-      ...oneWayCalls.map((call) => [call.method, describe('one-way call', call)])]),
+      ...oneWayCalls.map((call) => [call.method, describe('one-way call', call)]),
+      ...held.map(({ method, waitsFor, since }) => [method, `held since ${time(since)}, waits for ${waitsFor}`]),
+      ...failed.map(({ id, method, since }) => [method, `failed and kept as ${id}, sent ${time(since)}`]),
+      ...gaps.map(({ id, missed, since }) => ['stream', `gap ${id}, items missed since ${time(since)}: ${count(missed)}`])]),
     hasMore ? el('p', { class: 'note' }, 'More work waits than is listed here.') : null);
 }
 

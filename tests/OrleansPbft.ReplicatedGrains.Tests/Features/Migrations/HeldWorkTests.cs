@@ -68,21 +68,54 @@ public sealed class HeldWorkTests
         Assert.DoesNotContain("~held/", tester.Export(), StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task Work_waits_for_the_migration_of_a_grain_that_it_calls()
+    [Theory]
+    [InlineData(1, "", "^(ask ask later|ask later ask)$")] // a reminder has no order
+    [InlineData(2, "later", "^later ask ask$")]
+    public async Task Work_waits_for_the_migration_of_a_grain_that_it_calls(int version, string meanwhile, string log)
     {
         var tester = Upgrade<FailingGate>(await StartAsync(["a", "stuck"]));
+        tester.FormatVersion = version;
         await Sender(tester).Call("a", "ask");
         await Sender(tester).Call("a", "later");
         await tester.GetGrain<IGate>("a").Remind(isCancelled: false);
 
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         var oldest = new HeldWork(tester.Values).Oldest;
+        Assert.Equal(meanwhile, await LogAsync(tester, "a"));
         tester = Upgrade<MigratedGate>(tester);
         tester.RunScheduledWork();
 
         Assert.Matches("^Gate/a.(Take|ReceiveReminder) waits for the migration 1 ", oldest!.Name);
-        Assert.Matches("^(ask ask later|ask later ask)$", await LogAsync(tester, "a")); // a reminder has no order
+        Assert.Matches(log, await LogAsync(tester, "a"));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task A_failed_migration_delays_only_the_items_that_need_its_grain_and_those_keep_their_order(
+        int heldUnder
+    )
+    {
+        var tester = Upgrade<FailingGate>(await StartAsync(["a", "stuck"], subscribers: 1));
+        tester.FormatVersion = heldUnder;
+        foreach (var text in (string[])["ask-1", "other-1", "ask-2", "other-2"])
+            await Sender(tester).Publish(text, padding: 0);
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
+        (tester.FormatVersion, tester.Time) = (2, tester.Time + TimeSpan.FromHours(1));
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
+        var meanwhile = await LogAsync(tester, "a");
+
+        // This item is due before the held ones are woken, and could migrate the grain itself.
+        tester = Upgrade<MigratedGate>(tester);
+        tester.Time -= TimeSpan.FromSeconds(1);
+        await Sender(tester).Publish("ask-3", padding: 0);
+        tester.RunScheduledWork();
+        tester.Time += TimeSpan.FromSeconds(1);
+        tester.RunScheduledWork();
+
+        Assert.Equal("other-1 other-2", meanwhile);
+        Assert.Equal("other-1 other-2 ask-1 ask-2 ask-3", await LogAsync(tester, "a"));
+        Assert.DoesNotMatch("~held/|~due/held/", tester.Export());
     }
 
     [Fact]
@@ -99,12 +132,15 @@ public sealed class HeldWorkTests
         Assert.DoesNotContain("$waiting", StateOf(tester, "a"), StringComparison.Ordinal);
     }
 
-    [Fact]
+    [Theory]
+    [InlineData(1, Traits = ["Category", "Nightly"])]
+    [InlineData(2)]
     [Trait("Category", "Long")]
-    public async Task A_subscriber_gets_one_error_for_the_items_beyond_its_bound()
+    public async Task Only_FormatVersion_1_bounds_the_held_items_at_16_MiB(int version)
     {
-        const int Items = (HeldWork.MaxBytes / 16_000) + 10;
+        const int Items = ((16 << 20) / 16_000) + 10;
         var tester = Upgrade<FailingGate>(await StartAsync(["stuck"], subscribers: 1));
+        tester.FormatVersion = version;
         for (var item = 0; item < Items; item++)
             await Sender(tester).Publish($"{item}", padding: 16_000);
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
@@ -115,12 +151,10 @@ public sealed class HeldWorkTests
         tester.RunScheduledWork();
 
         var log = (await LogAsync(tester, "stuck")).Split(' ');
-        var kept = log.Length - 2;
-        Assert.InRange(kept, Items - 100, Items - 1);
-        Assert.Equal(
-            [.. Enumerable.Range(0, kept).Select(static item => $"{item}"), $"missed-{Items - kept}", "last"],
-            log
-        );
+        var kept = version == 1 ? log.Length - 2 : Items;
+        string[] gap = version == 1 ? [$"missed-{Items - kept}"] : [];
+        Assert.InRange(kept, Items - 100, Items);
+        Assert.Equal([.. Enumerable.Range(0, kept).Select(static item => $"{item}"), .. gap, "last"], log);
     }
 
     [Fact]
@@ -182,8 +216,10 @@ public sealed class HeldWorkTests
         Assert.Equal("x", await LogAsync(restored, "a"));
     }
 
-    [Fact]
-    public async Task Further_held_copies_of_an_item_count_for_those_who_have_subscribed()
+    [Theory]
+    [InlineData(1)]
+    [InlineData(2)]
+    public async Task Held_copies_of_an_item_count_for_those_who_have_subscribed(int version)
     {
         var old = await StartAsync(["a", "b", "c"], subscribers: 3);
         var subscriber = old.Client;
@@ -191,18 +227,13 @@ public sealed class HeldWorkTests
         await Sender(old).Publish("first", padding: 0);
         await Sender(old).Publish("second", padding: 0);
         var tester = UpgradeAfterCheck<NumericGate>(old);
+        tester.FormatVersion = version;
+        var last = version == 1 ? publisher : subscriber;
 
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
 
         Assert.Equal(
-            [
-                ("a", subscriber),
-                ("a", subscriber),
-                ("b", subscriber),
-                ("b", subscriber),
-                ("c", publisher),
-                ("c", publisher),
-            ],
+            [("a", subscriber), ("a", subscriber), ("b", subscriber), ("b", subscriber), ("c", last), ("c", last)],
             new WorkStore(tester.Values).All.Select(static work =>
                 (work.Key, WorkOrigin.Parse(work.Origin)!.Value.Client)
             )
@@ -210,18 +241,24 @@ public sealed class HeldWorkTests
     }
 
     [Fact]
-    public async Task Items_that_find_no_room_are_logged()
+    public async Task Items_that_find_no_room_leave_a_gap_and_one_error()
     {
         var old = await StartAsync(["a"], subscribers: 1);
         await Sender(old).Publish("first", padding: 0);
         var tester = UpgradeAfterCheck<NumericGate>(old);
         Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
         await Sender(tester).Publish("second", padding: 0);
+        await Sender(tester).Publish("third", padding: 0);
         tester.IsStateFull = true;
 
         var failure = Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
+        tester = UpgradeAfterCheck<Gate>(tester);
+        var state = StateOf(tester, "a");
+        tester.RunScheduledWork();
 
         Assert.Contains("misses this item", failure.Message, StringComparison.Ordinal);
+        Assert.All([state, StateOf(tester, "a")], static shown => Assert.Matches("gaps.*\"missed\":2,", shown));
+        Assert.Equal("first missed-2", await LogAsync(tester, "a"));
     }
 
     [Fact]
@@ -306,7 +343,7 @@ public sealed class HeldWorkTests
     {
         public virtual async Task Take(string text)
         {
-            if (text == "ask")
+            if (text.StartsWith("ask", StringComparison.Ordinal))
                 await GrainFactory.GetGrain<IGate>("stuck").Log();
             Entries.Add(text);
         }

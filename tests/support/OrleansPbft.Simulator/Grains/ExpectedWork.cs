@@ -41,6 +41,9 @@ internal sealed class ExpectedWork(EpochChecker checker, OutcomeChecker outcomes
     /// <summary>The work that must still run.</summary>
     public IEnumerable<WorkItem> Owed => _waiting.Values.Where(work => !_optional.Contains(work.Name));
 
+    /// <summary>The one-way calls that fail, and must therefore stay stored. Each subscriber has an error handler.</summary>
+    public int FailingCalls { get; private set; }
+
     public CommittedTransaction? FindDone(string name) => _done.GetValueOrDefault(name);
 
     public void Add(WorkItem work)
@@ -56,6 +59,8 @@ internal sealed class ExpectedWork(EpochChecker checker, OutcomeChecker outcomes
         // A transaction that fails must leave no record.
         if (work.Script.Ending is Ending.Returns or Ending.ThrowsAtFirst)
             _waiting.Add(work.Name, work);
+        else if (work.Trigger == Trigger.OneWayCall)
+            FailingCalls++;
     }
 
     /// <returns>False if no such work was waiting.</returns>

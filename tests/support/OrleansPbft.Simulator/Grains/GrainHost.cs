@@ -26,7 +26,8 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     private static readonly string[] RowsOfWork =
     [
         .. WorkStore
-            .Rows.Concat(new OutboxFeature().Rows)
+            .Rows.Except(FailedWorkStore.Rows)
+            .Concat(new OutboxFeature().Rows)
             .Select(static kind => kind.Prefix)
             .Where(static prefix => prefix.EndsWith('/')),
     ];
@@ -78,6 +79,8 @@ internal sealed class GrainHost : IServiceThread, ICallMonitor
     /// <summary>Lists the keys that exist only while scheduled work or a request of the outbox waits.</summary>
     public string[] ListRowsOfWork() =>
         [.. RowsOfWork.SelectMany(prefix => _service.Values.Keys(prefix).Select(key => prefix + key))];
+
+    public FailedWorkCount FailedWork => _service.FailedWork;
 
     public void CompareAllAssets() => _grains.Queries.Compare(_service.Inspect, _compared, _silo.Version, isAll: true);
 

@@ -97,6 +97,11 @@ internal sealed class GrainWorkload : IMachine
             _run.RunUntil(() => !Model.Work.Owed.Any() && FindLeftovers() is [], DrainLimit),
             $"Leak: all work has run, but these rows stay: {string.Join(", ", FindLeftovers() ?? [])}."
         );
+        var (kept, failing) = (_run.Administrators.Furthest!.Grains!.FailedWork, Model.Work.FailingCalls);
+        _run.Checker.Require(
+            kept == new FailedWorkCount(failing, Gaps: 0),
+            $"Kept: {failing} calls have failed, but the state has {kept}."
+        );
 
         string[]? FindLeftovers() =>
             _run.Administrators.Furthest?.Grains is { IsUpToDate: true } host ? host.ListRowsOfWork() : null;

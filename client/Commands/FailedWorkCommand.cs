@@ -1,0 +1,126 @@
+using System.CommandLine;
+using System.Text.Json;
+using OrleansPbft.Admin;
+
+namespace OrleansPbft.ClientConsole.Commands;
+
+/// <summary>
+/// grains failed: lists, retries and discards the one-way calls and stream items that have failed. The commands go
+/// through the operator's own silo, because only that silo's key can decide for its member.
+/// </summary>
+internal static class FailedWorkCommand
+{
+    public static Command Create(CommandContext context) =>
+        new("failed", "List, retry and discard failed one-way calls and stream items, as the operator of a silo.")
+        {
+            CreateList(context),
+            CreateDecision(
+                context,
+                new("retry", "Run failed work again, with the rights that its caller has now."),
+                discards: false
+            ),
+            CreateDecision(
+                context,
+                new("discard", "Vote to delete failed work or a gap. A one-way call needs a quorum of the members."),
+                discards: true
+            ),
+        };
+
+    private static Command CreateList(CommandContext context)
+    {
+        var command = new Command("list", "Show failed work and the gaps of subscriptions, the oldest first.");
+        var method = AddMethod(command);
+        var limit = command.AddOption("--limit", "number", "How many entries at most.", 20);
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var most = parse.GetValue(limit);
+            if (most is < 1 or > 100_000)
+                throw new UsageException($"--limit must be 1 to 100000, but is {most}.");
+            var found = await FindAsync(member.SiloOf(parse), parse.GetValue(method), cancelled)
+                .Take(most + 1)
+                .ToArrayAsync(cancelled);
+            var (work, hasMore) = (found.Take(most).ToArray(), found.Length > most);
+            var output = CommandOutput.Done(
+                work.SelectMany(LinesOf)
+                    .DefaultIfEmpty(parse.Has(method) ? "No work for that method has failed." : "No work has failed."),
+                new { work, hasMore }
+            );
+            return hasMore ? output.WithLine("There is more. Raise --limit, or choose a --method.") : output;
+        });
+    }
+
+    private static Command CreateDecision(CommandContext context, Command command, bool discards)
+    {
+        var ids = command.AddArgument<string[]>("ids", "The ids, as 'list' shows them.");
+        var method = AddMethod(command);
+        var all = command.AddFlag("--all", "All failed work.");
+        var member = new MemberOptions(context, command, signs: false);
+        return context.WithAction(command, async (parse, cancelled) =>
+        {
+            var named = parse.GetValue(ids) ?? [];
+            if (new[] { named is not [], parse.Has(method), parse.GetValue(all) }.Count(static isGiven => isGiven) != 1)
+                throw new UsageException("Give either ids, or --method, or --all.");
+            var silo = member.SiloOf(parse);
+            var chosen = named is not []
+                ? named
+                : await FindAsync(silo, parse.GetValue(method), cancelled)
+                    .Where(work => discards || work.Missed == 0)
+                    .Select(static work => work.Id)
+                    .ToArrayAsync(cancelled);
+            if (chosen is [])
+                return CommandOutput.Error(ExitCode.NotFound, "not-found", "No such work has failed.");
+            var path = discards ? FailedWorkRequest.DiscardPath : FailedWorkRequest.RetryPath;
+            return Show(await new FailedWorkRequest(chosen).SendAsync(silo, path, cancelled), discards);
+        });
+    }
+
+    private static Option<string?> AddMethod(Command command) =>
+        command.AddOption<string?>("--method", "name", "Only the work for this method, such as Account.Receive.");
+
+    private static IAsyncEnumerable<FailedWorkDocument> FindAsync(
+        Uri silo,
+        string? method,
+        CancellationToken cancelled
+    ) =>
+        FailedWorkPage
+            .FetchAsync(silo, cancelled)
+            .Where(work => method is null || $"{work.Grain}.{work.Method}" == method);
+
+    private static CommandOutput Show(List<FailedWorkResult> results, bool discards)
+    {
+        var output = CommandOutput.Done(
+            [
+                $"{(discards ? "Discarded" : "Ran")} {results.Count(static result => result.HasEnded)} of {results.Count}.",
+                .. from result in results
+                where !result.HasEnded
+                select $"  {result.Id}  {result.Error ?? $"has your vote, and needs {result.MissingVotes} more."}",
+            ],
+            new { results }
+        );
+        return results.Exists(static result => result.Error is not null)
+            ? output with
+            {
+                ExitCode = ExitCode.Failure,
+            }
+            : output;
+    }
+
+    private static IEnumerable<string> LinesOf(FailedWorkDocument work)
+    {
+        var data =
+            work.Missed > 0 ? $"has missed {work.Missed:N0} items"
+            : work.Data is null ? "(not shown)"
+            : JsonSerializer.Serialize(work.Data, ConsoleJson.OneLine);
+        return
+        [
+            $"{work.Id}  {work.Grain}/{work.Key}.{work.Method} {data}",
+            $"  from {work.Sender}"
+                + (work.Stream is null ? "" : $", at {work.Published} of the stream {work.Stream}")
+                + $"; sent {work.Since:u}"
+                + (work.Member is null ? "" : $"; charged to {work.Member}")
+                + (work.Discards is [] ? "" : $"; discarded by {string.Join(", ", work.Discards)}"),
+            $"  {work.Error}",
+        ];
+    }
+}

@@ -1,0 +1,94 @@
+using System.Runtime.CompilerServices;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.Admin;
+
+/// <summary>The JSON of <c>GET /v1/failed-work</c>: one page of the grains' failed work and gaps, the oldest first.</summary>
+/// <param name="Next">What to pass as <c>after</c> for the next page; null if this is the last page.</param>
+internal sealed record FailedWorkPage(FailedWorkDocument[] Work, string? Next = null)
+{
+    public const string Path = "/v1/failed-work";
+    public const int Size = 32;
+
+    /// <summary>Reads the work of all pages, as the silo's operator.</summary>
+    public static async IAsyncEnumerable<FailedWorkDocument> FetchAsync(
+        Uri silo,
+        [EnumeratorCancellation] CancellationToken cancelled
+    )
+    {
+        for (var path = Path; path is not null; )
+        {
+            var page = await SiloHttp.GetAsync(silo, path, FailedWorkJson.Default.FailedWorkPage, cancelled);
+            foreach (var work in page.Work)
+                yield return work;
+            path = page.Next is null ? null : $"{Path}?after={Uri.EscapeDataString(page.Next)}";
+        }
+    }
+}
+
+/// <summary>A one-way call or a stream item that has failed, or the gap of a subscription.</summary>
+/// <param name="Grain">The receiver's type.</param>
+/// <param name="Key">The receiver's key.</param>
+/// <param name="Sender">The grain that has sent the call, or has published the item.</param>
+/// <param name="Missed">The number of items in a gap; 0 for other work.</param>
+/// <param name="Discards">The members that have voted to discard it.</param>
+/// <param name="Stream">The stream of an item or a gap; null for a call.</param>
+/// <param name="Published">The position of the item, or of a gap's first item, in that stream.</param>
+/// <param name="Member">The member that is charged for it; null for none.</param>
+/// <param name="Data">The arguments as an array, or the item. Null for a gap, and for more than 16 KiB.</param>
+internal sealed record FailedWorkDocument(
+    string Id,
+    string Grain,
+    string Key,
+    string Method,
+    string Sender,
+    DateTimeOffset Since,
+    string Error,
+    long Missed,
+    string[] Discards,
+    string? Stream = null,
+    string? Published = null,
+    string? Member = null,
+    JsonElement? Data = null
+);
+
+/// <summary>The body of <c>POST /v1/failed-work/retry</c> and <c>POST /v1/failed-work/discard</c>.</summary>
+internal sealed record FailedWorkRequest(string[] Ids)
+{
+    public const string RetryPath = FailedWorkPage.Path + "/retry";
+    public const string DiscardPath = FailedWorkPage.Path + "/discard";
+
+    /// <summary>Sends the ids page by page, as the silo's operator.</summary>
+    public async Task<List<FailedWorkResult>> SendAsync(Uri silo, string path, CancellationToken cancelled)
+    {
+        List<FailedWorkResult> results = [];
+        foreach (var page in Ids.Chunk(FailedWorkPage.Size))
+        {
+            var body = JsonSerializer.SerializeToUtf8Bytes(new(page), FailedWorkJson.Default.FailedWorkRequest);
+            var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, body, cancelled);
+            results.AddRange(SiloHttp.Read(answer, FailedWorkJson.Default.FailedWorkAnswer, silo, path).Results);
+        }
+
+        return results;
+    }
+}
+
+/// <summary>The JSON that answers a <see cref="FailedWorkRequest"/>, with a result for each id.</summary>
+internal sealed record FailedWorkAnswer(FailedWorkResult[] Results);
+
+/// <param name="HasEnded">True if the work has run, or is discarded.</param>
+/// <param name="MissingVotes">How many more members must discard the work.</param>
+/// <param name="Error">Why nothing has changed; null if something has.</param>
+internal sealed record FailedWorkResult(string Id, bool HasEnded, int MissingVotes, string? Error = null);
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    RespectNullableAnnotations = true,
+    RespectRequiredConstructorParameters = true
+)]
+[JsonSerializable(typeof(FailedWorkPage))]
+[JsonSerializable(typeof(FailedWorkRequest))]
+[JsonSerializable(typeof(FailedWorkAnswer))]
+internal sealed partial class FailedWorkJson : JsonSerializerContext;

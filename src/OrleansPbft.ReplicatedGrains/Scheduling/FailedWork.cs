@@ -1,0 +1,138 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>
+/// <em>Failed work</em> is a one-way call or a stream item that has failed, and that no error handler has taken. It stays
+/// stored until members retry or discard it. A <em>gap</em> stands for the items of one subscription that found no room.
+/// </summary>
+/// <param name="Work">A <see cref="QueuedWork"/>. For a gap, its first item without the data.</param>
+/// <param name="Missed">The number of items in a gap; 0 for other failed work.</param>
+/// <param name="Discards">The members that have voted to discard the work.</param>
+internal sealed record FailedWork(ScheduledWork Work, string Error, long Missed, string[] Discards)
+{
+    /// <summary>True if the work is charged to the maker of its subscription, who may therefore discard it alone.</summary>
+    public bool IsOfSubscriber { get; init; }
+
+    public EventPosition Id => ((QueuedWork)Work).Position;
+
+    /// <summary>The member that is charged for the work; null for none.</summary>
+    public string? Member => WorkOrigin.Parse(Work.Origin)?.Member;
+
+    public string Method => $"{Work.Grain}.{Work.Method}";
+
+    public DateTimeOffset Since => new Instant(Work.WaitingSince ?? Work.Due).ToDateTimeOffset();
+}
+
+/// <summary>Failed work, as the readers of its receiver's state see it, and those of the sender of a one-way call.</summary>
+internal sealed record FailedCall(EventPosition Id, string Method, DateTimeOffset Since);
+
+/// <summary>A gap, as the readers of its subscriber's state see it.</summary>
+internal sealed record StreamGap(EventPosition Id, long Missed, DateTimeOffset Since);
+
+/// <summary>Stores all <see cref="FailedWork"/>, in the order in which it was sent.</summary>
+internal sealed class FailedWorkStore(ServiceState state)
+{
+    public const string ById = "~failed/";
+
+    private const string ByGrain = "~failed-of/";
+    private const string CountKey = "~failed-count";
+
+    public static RowKind[] Rows =>
+        [
+            new(ById, OnImport.Refuse) { FormatVersion = 2 },
+            new(ByGrain, OnImport.Rebuild) { FormatVersion = 2 },
+            new(CountKey, OnImport.Rebuild) { FormatVersion = 2 },
+        ];
+
+    public FailedWorkCount Count => state.Get<FailedWorkCount>(CountKey) ?? new(0, 0);
+
+    public IEnumerable<FailedWork> All => After(default);
+
+    /// <summary>The prefix of a grain's <see cref="FailedCall"/>s.</summary>
+    public static string CallsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}call/";
+
+    /// <summary>The prefix of a grain's <see cref="StreamGap"/>s.</summary>
+    public static string GapsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}gap/";
+
+    public IEnumerable<FailedWork> After(EventPosition id) =>
+        state
+            .Keys(ById, id.ToSortable() + '\0')
+            .Select(key => state.GetExisting<FailedWork>(ById + key, "listed work is stored"));
+
+    public FailedWork? Find(EventPosition id) => state.Get<FailedWork>(ById + id.ToSortable());
+
+    /// <summary>Stores work that has failed, or a gap if there is no room for it. Returns false for a gap.</summary>
+    public bool Keep(TakenWork taken, string error)
+    {
+        var work = taken.ChargeHolder() with { Hold = null, Postponements = 0 };
+        var failed = work.Keep(error)!;
+        var missed = taken.HasRoom ? null : work.Miss();
+        // The error for items that could not be held has failed. Their gap has counted them, unless FormatVersion 1 has.
+        if (failed.Missed > 0)
+            SetGap(failed, known => known with { Missed = Math.Max(known.Missed, failed.Missed) });
+        else if (missed is not null)
+            AddToGap(missed);
+        else
+            Add(failed);
+        return failed.Missed == 0 && missed is null;
+    }
+
+    /// <summary>Counts an item in the gap of its subscription.</summary>
+    public void AddToGap(FailedWork missed) =>
+        SetGap(missed, known => known with { Missed = known.Missed + 1, Error = missed.Error });
+
+    public void Replace(FailedWork failed)
+    {
+        state.Put(KeyOf(failed), failed);
+        if (failed.Missed > 0)
+            state.Put(GapKeyOf(failed.Work), new StreamGap(failed.Id, failed.Missed, failed.Since));
+    }
+
+    public void Remove(FailedWork failed)
+    {
+        state.DeleteExisting(KeyOf(failed), "failed work ends once");
+        foreach (var key in failed.Missed > 0 ? [GapKeyOf(failed.Work)] : CallKeysOf(failed))
+            state.DeleteExisting(key, "failed work is indexed by its grains");
+        AddToCount(failed, -1);
+    }
+
+    private static string KeyOf(FailedWork failed) => ById + failed.Id.ToSortable();
+
+    private static string GapKeyOf(ScheduledWork work) => GapsOf(work.Path) + StoredRecords.DigestOf(work.Channel!);
+
+    private static IEnumerable<string> CallKeysOf(FailedWork failed) =>
+        new[]
+        {
+            failed.Work.Path,
+            failed.Work is OneWayCall call ? GrainPath.Parse(call.Sender!)!.Value : failed.Work.Path,
+        }
+            .Distinct()
+            .Select(grain => CallsOf(grain) + failed.Id.ToSortable());
+
+    private void Add(FailedWork failed)
+    {
+        Replace(failed with { IsOfSubscriber = failed.Work.FindSubscriber(state) is not null });
+        foreach (var key in failed.Missed > 0 ? [] : CallKeysOf(failed))
+            state.Put(key, new FailedCall(failed.Id, failed.Method, failed.Since));
+        AddToCount(failed, 1);
+    }
+
+    private void SetGap(FailedWork first, Func<FailedWork, FailedWork> extend)
+    {
+        if (state.Get<StreamGap>(GapKeyOf(first.Work)) is { } gap)
+            Replace(extend(Find(gap.Id)!));
+        else
+            Add(first);
+    }
+
+    private void AddToCount(FailedWork failed, int change)
+    {
+        var (kept, gaps) = Count;
+        var count = failed.Missed > 0 ? new FailedWorkCount(kept, gaps + change) : new(kept + change, gaps);
+        if (count is (0, 0))
+            state.Delete(CountKey);
+        else
+            state.Put(CountKey, count);
+    }
+}

@@ -1,0 +1,131 @@
+using System.Text.Json;
+using Microsoft.AspNetCore.Http.HttpResults;
+using OrleansPbft.Admin;
+using OrleansPbft.Client;
+using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
+
+namespace OrleansPbft.Server;
+
+/// <summary><c>/v1/failed-work</c>: lets a silo's operator list failed work, and decide on it for the silo's member.</summary>
+internal static class FailedWorkApi
+{
+    /// <summary>JSON takes up to six characters for a stored byte, and the console reads pages of up to 4 MiB.</summary>
+    private const int MaxDataBytes = 16 << 10;
+
+    public static void MapFailedWorkApi(this IEndpointRouteBuilder endpoints)
+    {
+        var failed = endpoints.MapGroup("").WithTags("Failed work").AddEndpointFilter(GrainsApi.RequireGrainsAsync);
+        failed
+            .MapGet(FailedWorkPage.Path, List)
+            .WithSummary("A page of the failed one-way calls and stream items, and of the gaps, the oldest first.");
+        failed
+            .MapPost(FailedWorkRequest.RetryPath, static (FailedWorkRequest request, HttpContext http) =>
+                DecideAsync(request, discards: false, http)
+            )
+            .WithMetadata(OperationLimiter.Marker)
+            .ProducesOrderingProblems()
+            .WithSummary("Runs failed work again, in the order of the ids.");
+        failed
+            .MapPost(FailedWorkRequest.DiscardPath, static (FailedWorkRequest request, HttpContext http) =>
+                DecideAsync(request, discards: true, http)
+            )
+            .WithMetadata(OperationLimiter.Marker)
+            .ProducesOrderingProblems()
+            .WithSummary("Votes for this silo's member to discard failed work.");
+    }
+
+    private static Ok<FailedWorkPage> List(SiloServices silo, string? after)
+    {
+        var position = after is null ? default : Parse(after);
+        var page = silo.Nodes.TryInspect(
+            (ReplicatedGrainService grains) =>
+                new FailedWorkStore(grains.Values).After(position).Take(FailedWorkPage.Size).ToArray()
+        ) ?? throw new BadHttpRequestException("This silo runs no replica now.");
+        return TypedResults.Ok(
+            new FailedWorkPage(
+                Array.ConvertAll(page, Describe),
+                page.Length == FailedWorkPage.Size ? $"{page[^1].Id}" : null
+            )
+        );
+    }
+
+    private static async Task<Ok<FailedWorkAnswer>> DecideAsync(
+        FailedWorkRequest request,
+        bool discards,
+        HttpContext http
+    )
+    {
+        if (request.Ids.Length > FailedWorkPage.Size)
+            throw new BadHttpRequestException($"Give at most {FailedWorkPage.Size} ids, not {request.Ids.Length}.");
+        var ids = Array.ConvertAll(request.Ids, Parse);
+        OperatorLog.SetSubject(http, string.Join(", ", ids));
+        List<FailedWorkResult> results = [];
+        foreach (var id in ids) // one after the other, so that retried work keeps its order
+            results.Add(await DecideAsync(SiloServices.Of(http), id, discards, http.RequestAborted));
+        return TypedResults.Ok(new FailedWorkAnswer([.. results]));
+    }
+
+    /// <summary>Decides for each member of this silo, until the work has ended. A local cluster's silo has all members.</summary>
+    private static async Task<FailedWorkResult> DecideAsync(
+        SiloServices silo,
+        EventPosition id,
+        bool discards,
+        CancellationToken cancelled
+    )
+    {
+        var (cluster, grains) = (silo.Container.GetRequiredService<CurrentEpoch>().Cluster, silo.Clients.Grains);
+        var result = new FailedWorkResult($"{id}", HasEnded: false, MissingVotes: 0, "This silo runs no replica now.");
+        try
+        {
+            foreach (var replica in cluster.Hosted)
+            {
+                var decision = new WorkDecision(OutboxWorker.NameOf(cluster, replica), id, discards);
+                var signature = decision.InputFor($"{cluster.Id}", grains.Client.Id).Sign(cluster.KeyOf(replica));
+                var answer = await grains.AskAsync(
+                    GrainCall.DecideWork(decision, signature),
+                    isReadOnly: false,
+                    cancelled
+                );
+                if (answer.Value.ValueKind == JsonValueKind.Null)
+                    return result with { MissingVotes = 0, Error = "There is no failed work with this id." };
+                var missing = answer.Value.GetInt32();
+                result = new($"{id}", HasEnded: missing == 0, missing);
+                if (result.HasEnded)
+                    break;
+            }
+
+            return result;
+        }
+        catch (PbftOperationException refusal)
+        {
+            return result with { Error = refusal.Message };
+        }
+    }
+
+    private static EventPosition Parse(string? id) =>
+        EventPosition.TryParse(id, out var position)
+            ? position
+            : throw new BadHttpRequestException("The id of failed work has three numbers, such as 12.0.345.");
+
+    private static FailedWorkDocument Describe(FailedWork failed)
+    {
+        var (work, item) = ((QueuedWork)failed.Work, failed.Work as StreamItem);
+        var data = item?.Item.Bytes ?? StoredRecords.Encode(((OneWayCall)work).Args);
+        return new(
+            $"{failed.Id}",
+            work.Grain,
+            work.Key,
+            work.Method,
+            work.Sender!,
+            failed.Since,
+            failed.Error,
+            failed.Missed,
+            failed.Discards,
+            item?.Name,
+            item?.Published.ToString(),
+            failed.Member,
+            data.Length > MaxDataBytes ? null : JsonElement.Parse(StoredForm.ToJson(data, dropsLabels: true))
+        );
+    }
+}
