@@ -134,7 +134,14 @@ internal static class GrainsCommand
                     foreach (var published in page.Events)
                         await context.Io.Output.WriteLineAsync(
                             context.Options.IsJson(parse)
-                                ? JsonSerializer.Serialize(published with { Stored = null }, GrainClient.Json)
+                                ? JsonSerializer.Serialize(
+                                    published with
+                                    {
+                                        Stored = null,
+                                        Retired = null,
+                                    },
+                                    GrainClient.Json
+                                )
                                 : LineOf(published),
                             CancellationToken.None
                         );

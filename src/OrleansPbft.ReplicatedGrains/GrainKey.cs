@@ -15,6 +15,9 @@ namespace OrleansPbft;
 [JsonConverter(typeof(Converter))]
 public readonly record struct GrainKey
 {
+    internal const string NoChar =
+        "A char would select the grain whose key is its number, such as 65 for 'A'. Pass a string.";
+
     private readonly string? _text;
 
     /// <summary>Creates a string key.</summary>
@@ -24,6 +27,11 @@ public readonly record struct GrainKey
     /// <summary>Creates an integer key, or with an extension a compound key. A blank extension is ignored.</summary>
     public GrainKey(long key, string? extension = null)
         : this(GrainInterface.FormatKey(key, extension)) { }
+
+    /// <summary>Does not compile. It keeps C# from taking the character for an integer key.</summary>
+    /// <exception cref="NotSupportedException">Always.</exception>
+    [Obsolete(NoChar, error: true)]
+    public GrainKey(char key, string? extension = null) => throw new NotSupportedException(NoChar);
 
     /// <summary>Creates a Guid key, or with an extension a compound key. A blank extension is ignored.</summary>
     public GrainKey(Guid key, string? extension = null)
@@ -39,6 +47,10 @@ public readonly record struct GrainKey
 
     /// <summary>Creates an integer key.</summary>
     public static implicit operator GrainKey(long key) => new(key);
+
+    /// <inheritdoc cref="GrainKey(char, string?)"/>
+    [Obsolete(NoChar, error: true)]
+    public static implicit operator GrainKey(char key) => new(key);
 
     /// <summary>Creates a Guid key.</summary>
     public static implicit operator GrainKey(Guid key) => new(key);

@@ -34,6 +34,12 @@ public static class ReplicatedGrainExtensions
     public static TGrain GetGrain<TGrain>(this IPbftClient client, long key)
         where TGrain : class, IReplicatedGrain, IGrainWithIntegerKey => client.GetGrainFactory().GetGrain<TGrain>(key);
 
+    /// <inheritdoc cref="GrainKey(char, string?)"/>
+    /// <returns>Nothing.</returns>
+    [Obsolete(GrainKey.NoChar, error: true)]
+    public static TGrain GetGrain<TGrain>(this IPbftClient client, char key)
+        where TGrain : class, IReplicatedGrain => throw new NotSupportedException(GrainKey.NoChar);
+
     /// <summary>Gets a replicated grain whose key is a Guid.</summary>
     /// <returns>A reference to the grain. Nothing is sent until a method is called.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>

@@ -166,7 +166,10 @@ public sealed class SigningClient : IPbftClient
 
     private static GrainCall Decode(IReadOnlyList<ReadOnlyMemory<byte>> operations) =>
         operations is [var operation] && UserClient.TryDecode(operation.Span) is { User: null } call
-            ? call
+            ? call with
+            {
+                Skipped = null,
+            } // a signed call may leave out only what is null by default
             : throw OnlyGrainCalls();
 
     private async Task<BundleAnswer> CallAsync(GrainCall call, bool isRead, CancellationToken cancellationToken)

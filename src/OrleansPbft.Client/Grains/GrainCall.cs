@@ -40,6 +40,12 @@ internal sealed record GrainCall(
 
     public const int MaxIdChars = 200;
 
+    /// <summary>
+    /// The members that the caller's version of the arguments' types lacks, and for which the caller has received null.
+    /// Only the replicas know whether the defaults of these members are null too. Null if there are none.
+    /// </summary>
+    public string[]? Skipped { get; init; }
+
     /// <summary>Explains why a text cannot be a call's id; null if it can.</summary>
     public static string? FindIdProblem(string id) =>
         id.Length is > 0 and <= MaxIdChars ? null : $"The id of a call has 1 to {MaxIdChars} characters.";
@@ -136,8 +142,9 @@ internal sealed record GrainCall(
     /// keys.
     /// </summary>
     /// <param name="log">The name of a grain type, or of another log of events.</param>
-    public static GrainCall ReadEvents(string log, string? key, EventPosition? after) =>
-        With(nameof(ReadEvents), log, key, after);
+    /// <param name="withRetired">True to get each <see cref="GrainEventDocument.Retired"/>, which older clients refuse.</param>
+    public static GrainCall ReadEvents(string log, string? key, EventPosition? after, bool withRetired = false) =>
+        withRetired ? With(nameof(ReadEvents), log, key, after, true) : With(nameof(ReadEvents), log, key, after);
 
     /// <summary>
     /// A long poll that the replicas answer when the log may have events after the position. The result is always null,
@@ -153,8 +160,9 @@ internal sealed record GrainCall(
     public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
     /// <summary>Asks for a <see cref="GrainHistoryPage"/>.</summary>
-    public static GrainCall ReadHistory(string grain, string key, HistoryQuery query) =>
-        With(nameof(ReadHistory), grain, key, query);
+    /// <param name="withRetired">True to get <see cref="GrainHistoryPage.Retired"/>, which older clients refuse.</param>
+    public static GrainCall ReadHistory(string grain, string key, HistoryQuery query, bool withRetired = false) =>
+        withRetired ? With(nameof(ReadHistory), grain, key, query, true) : With(nameof(ReadHistory), grain, key, query);
 
     /// <summary>
     /// Asks for the stored grain data that has changed after a position in the change feed. The result is a

@@ -45,6 +45,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             id = null;
         GrainArgument[]? args = null;
         GrainUser? user = null;
+        string[]? skipped = null;
         var hasId = false;
         while (reader.Read() && reader.TokenType != JsonTokenType.EndObject)
         {
@@ -56,6 +57,8 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
                 Require((call = NextString(ref reader)) is not null);
             else if (args is null && reader.ValueTextEquals("args"u8))
                 args = NextArguments(ref reader, json);
+            else if (skipped is null && reader.ValueTextEquals("skipped"u8))
+                skipped = NextNames(ref reader);
             else if (!hasId && reader.ValueTextEquals("id"u8))
                 (id, hasId) = (NextString(ref reader), true);
             else if (user is null && reader.ValueTextEquals("user"u8))
@@ -66,7 +69,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
 
         return grain is null || key is null || call is null || args is null
             ? throw new JsonException("A call needs grain, key, call and args.")
-            : new(grain, key, call, args, id, user);
+            : new(grain, key, call, args, id, user) { Skipped = skipped };
     }
 
     public static void Write(Utf8JsonWriter writer, GrainCall value)
@@ -76,6 +79,12 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
         writer.WriteString("key"u8, value.Key);
         writer.WriteString("call"u8, value.Call);
         WriteArguments(writer, value.Args);
+        if (value.Skipped is not null)
+        {
+            writer.WritePropertyName("skipped"u8);
+            JsonSerializer.Serialize(writer, value.Skipped, ServiceJson.Options);
+        }
+
         if (value.Id is not null)
             writer.WriteString("id"u8, value.Id);
         if (value.User is not null)
@@ -125,7 +134,7 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             if (name is null && reader.ValueTextEquals("name"u8))
                 Require((name = NextString(ref reader)) is not null);
             else if (roles is null && reader.ValueTextEquals("roles"u8))
-                roles = NextRoles(ref reader);
+                roles = NextNames(ref reader);
             else
                 throw new JsonException("A name in a user is unknown, or there twice.");
         }
@@ -135,17 +144,17 @@ internal sealed class GrainCallJson : JsonConverter<GrainCall>
             : new(name, roles);
     }
 
-    private static string[] NextRoles(ref Utf8JsonReader reader)
+    private static string[] NextNames(ref Utf8JsonReader reader)
     {
         Require(reader.Read() && reader.TokenType == JsonTokenType.StartArray);
-        List<string> roles = [];
+        List<string> names = [];
         while (reader.Read() && reader.TokenType != JsonTokenType.EndArray)
         {
             Require(reader.TokenType is JsonTokenType.String or JsonTokenType.Null);
-            roles.Add(reader.GetString()!); // no grant has a null, so that role is ignored
+            names.Add(reader.GetString()!); // a null equals no role and no member, so it is ignored
         }
 
-        return [.. roles];
+        return [.. names];
     }
 
     private static GrainArgument[] NextArguments(ref Utf8JsonReader reader, ReadOnlySpan<byte> json)

@@ -169,7 +169,10 @@ internal sealed class GrainClient(IPbftClient client)
     {
         for (var hasWaited = false; ; )
         {
-            var page = await ReadPatientlyAsync<EventPage>(GrainCall.ReadEvents(log, key, after), cancellationToken);
+            var page = await ReadPatientlyAsync<EventPage>(
+                GrainCall.ReadEvents(log, key, after, withRetired: true),
+                cancellationToken
+            );
             yield return page.IsExpired ? throw PbftEventsExpiredException.Of(log.TrimStart('~'), page) : page;
             after = page.Position;
             if (!page.HasMore)

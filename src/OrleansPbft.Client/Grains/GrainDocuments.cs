@@ -204,6 +204,10 @@ internal sealed record GrainEventDocument(
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public byte[]? Stored { get; init; }
 
+    /// <summary>The members that the event's classes have retired, such as <c>Paid.note</c>; null for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public string[]? Retired { get; init; }
+
     /// <summary>Bounds the size of the event in a page, so that a replica encodes the event only once.</summary>
     public int GetMaxJsonBytes()
     {
@@ -211,6 +215,7 @@ internal sealed record GrainEventDocument(
         var texts = BytesOf(Key) + BytesOf(Name) + BytesOf(Namespace) + BytesOf(Publisher);
         return FixedJsonBytes
             + texts
+            + (Retired?.Sum(static name => BytesOf($""","retired":["{name}"]""")) ?? 0)
             + data.Length
             + (EscapeBytes * data.Count((byte)'+'))
             + Base64.GetMaxEncodedToUtf8Length(Stored?.Length ?? 0);

@@ -86,6 +86,10 @@ public sealed record GrainHistoryPage
     [JsonInclude]
     public long? Next { get; internal init; }
 
+    /// <summary>The <see cref="GrainEventDocument.Retired"/> of the page's events, by their <see cref="HistoryEvent.FullName"/>.</summary>
+    [JsonInclude]
+    internal IReadOnlyDictionary<string, string[]>? Retired { get; init; }
+
     /// <summary>The number of the last entry that the grain has erased; 0 for none. All earlier entries are gone too.</summary>
     [JsonInclude]
     public long ErasedThrough { get; internal init; }
@@ -335,6 +339,11 @@ public sealed record HistoryEvent
     /// <inheritdoc cref="GrainEventDocument.Stored"/>
     [JsonInclude]
     internal byte[]? Stored { get; init; }
+
+    /// <summary>The client takes this from <see cref="GrainHistoryPage.Retired"/>.</summary>
+    internal string[]? Retired { get; set; }
+
+    internal string FullName => $"{Namespace}.{Name}";
 }
 
 /// <summary>The JSON of a history. Proofs contain it, so later versions must still read it.</summary>

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Client;
@@ -16,12 +17,38 @@ internal sealed class SkippedMembers
     private static readonly ConditionalWeakTable<IPbftClient, SkippedMembers> ByClient = [];
 
     private readonly ConcurrentDictionary<Type, string> _first = new();
+    private readonly ConcurrentDictionary<Type, ImmutableHashSet<string>> _nulls = new();
+    private volatile bool _hasAny;
 
     /// <summary>Gets the instance of a client that shares none.</summary>
     public static SkippedMembers Of(IPbftClient client) => ByClient.GetOrCreateValue(client);
 
-    public void Add(Type type, string member) => _first.TryAdd(type, member);
+    public void Add(Type type, string member, bool isNull)
+    {
+        _hasAny = true;
+        if (isNull)
+            _nulls.AddOrUpdate(type, static (_, name) => [name], static (_, known, name) => known.Add(name), member);
+        else
+            _first.TryAdd(type, member);
+    }
 
-    /// <summary>Returns the first member that was skipped with a value; null if there is none.</summary>
-    public string? Find(Type type) => _first.GetValueOrDefault(type);
+    /// <summary>Returns null if nothing was skipped.</summary>
+    public Check? BeginCheck() => _hasAny ? new(this) : null;
+
+    /// <summary>Sees the types of one call's arguments.</summary>
+    internal sealed class Check(SkippedMembers skipped)
+    {
+        private readonly SortedSet<string> _names = new(StringComparer.Ordinal);
+
+        /// <inheritdoc cref="GrainCall.Skipped"/>
+        public string[]? Nulls => _names.Count == 0 ? null : [.. _names];
+
+        /// <summary>Notes that a type is sent. Returns its first member that was skipped with a value; null if there is none.</summary>
+        public string? Add(Type type)
+        {
+            if (skipped._nulls.TryGetValue(type, out var names))
+                _names.UnionWith(names);
+            return skipped._first.GetValueOrDefault(type);
+        }
+    }
 }

@@ -44,6 +44,9 @@ internal sealed record GrainFacet(string Name, Codec Codec, Func<GrainActivation
     /// <summary>The constructor's parameter that injects it; null if a base class of this library has it.</summary>
     public ParameterInfo? Parameter { get; private init; }
 
+    /// <summary>For a state, true unless its parameter allows null, or has no nullable annotations.</summary>
+    public bool IsNeverNull => Parameter is null || Annotation.Of(Parameter)[0].IsNeverNull;
+
     /// <summary>The reason why this state or collection cannot be stored; null if it can.</summary>
     public string? Problem { get; private init; }
 

@@ -98,6 +98,8 @@ internal sealed class GrainMethod
     /// <summary>Its parameters, without a cancellation token.</summary>
     public IEnumerable<(ParameterInfo Parameter, Codec Codec)> Parameters => _parameters.Zip(_arguments);
 
+    private NullCheck?[] NullChecks => field ??= [.. _parameters.Zip(_arguments, NullCheck.Of)];
+
     /// <summary>The codec of the result; null if the method has no result.</summary>
     public Codec? Result => _result;
 
@@ -169,24 +171,48 @@ internal sealed class GrainMethod
         ServiceState.RequireUnicode(id ?? "", "The id of a call");
         var owners = CreateOwners();
         var written = new GrainArgument[_arguments.Length];
+        var check = skipped?.BeginCheck();
         for (var i = 0; i < written.Length; i++)
         {
-            var json = ValueWriter.ToJson(_arguments[i], arguments[i], "An argument", owners, skipped);
+            var json = ValueWriter.ToJson(_arguments[i], arguments[i], "An argument", owners, check);
             written[i] = new(ParameterNames[i], json);
         }
 
-        return new(grain.Name, grain.Key, Name, written, id);
+        return new(grain.Name, grain.Key, Name, written, id) { Skipped = check?.Nulls };
     }
 
     /// <summary>Encodes the arguments of a call that is stored to run later.</summary>
     /// <inheritdoc cref="CopyArguments" path="/exception"/>
-    public Payload[] StoreArguments(object?[]? arguments)
+    public Payload[] StoreArguments(object?[]? arguments, ValueReader reader)
     {
-        var owners = CreateOwners();
-        var stored = new Payload[_arguments.Length];
-        for (var i = 0; i < stored.Length; i++)
-            stored[i] = ValueWriter.ToPayload(_arguments[i], ArgumentAt(arguments!, i), "An argument", owners);
+        var stored = Encode(arguments);
+        if (!CheckNulls(arguments))
+            CheckNulls(ReadArguments(stored, reader));
         return stored;
+    }
+
+    /// <summary>Refuses a null in any part of a new call's arguments that is declared without a question mark.</summary>
+    /// <returns>False if the arguments have a query or a view, which was not checked. Arguments that were read have none.</returns>
+    /// <exception cref="OperationRejectedException">There is such a null.</exception>
+    public bool CheckNulls(object?[]? arguments)
+    {
+        var isComplete = true;
+        for (var i = 0; i < _parameters.Length; i++)
+        {
+            if (
+                arguments![i] is { } argument
+                && NullChecks[i]?.FindNull(argument, ref isComplete) is { } path
+                && !(_parameters[i].HasDefaultValue && IsDefaultStruct(argument, _parameters[i]))
+            )
+                throw new OperationRejectedException(
+                    $"The method is {Contract}, and {ParameterNames[i]}{path} is null. Pass a value, or declare that part with a question mark."
+                );
+        }
+
+        return isComplete;
+
+        static bool IsDefaultStruct(object argument, ParameterInfo parameter) =>
+            argument.GetType().IsValueType && RuntimeHelpers.Equals(argument, DefaultOf(parameter));
     }
 
     /// <summary>Deserializes the arguments of a call. Optional arguments may be omitted.</summary>
@@ -233,6 +259,8 @@ internal sealed class GrainMethod
                 values[i] = isGiven ? decode(reader, _arguments[i], arguments[index]) : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && isGiven)
                     throw new CodecException("is null.");
+                if (!isGiven && reader.RequiresAllMembers)
+                    throw new CodecException("is missing, because the replicas' version does not send it.");
                 if (values[i] is not null && !isGiven && reader.IsLiteral)
                     throw new CodecException("is missing. A signed call may leave out only what is null by default.");
             }
@@ -269,7 +297,7 @@ internal sealed class GrainMethod
 
     /// <summary>Copies the arguments of a call between grains.</summary>
     /// <exception cref="OperationRejectedException">
-    /// An argument cannot be serialized, or is null for a non-nullable parameter.
+    /// An argument cannot be serialized, or has a null where its declaration allows none.
     /// </exception>
     public object?[] CopyArguments(object?[] arguments, ValueReader reader)
     {
@@ -281,11 +309,15 @@ internal sealed class GrainMethod
             if (owners is null)
                 values[i] = reader.Copy(_arguments[i], argument, "An argument");
             else if (!ValueCopier.TryCopy(_arguments[i], argument, isSnapshot: false, out values[i], owners))
-                return ReadArguments(StoreArguments(arguments), reader); // the writer must see all arguments
+            {
+                values = ReadArguments(Encode(arguments), reader); // the writer must see all arguments
+                break;
+            }
         }
 
         if (_takesToken)
             values[^1] = CancellationToken.None;
+        CheckNulls(values);
         return values;
     }
 
@@ -346,6 +378,15 @@ internal sealed class GrainMethod
             )
             : parameter.DefaultValue
                 ?? (parameter.ParameterType.IsValueType ? Activator.CreateInstance(parameter.ParameterType) : null);
+
+    private Payload[] Encode(object?[]? arguments)
+    {
+        var owners = CreateOwners();
+        var stored = new Payload[_arguments.Length];
+        for (var i = 0; i < stored.Length; i++)
+            stored[i] = ValueWriter.ToPayload(_arguments[i], ArgumentAt(arguments!, i), "An argument", owners);
+        return stored;
+    }
 
     private void RequireCount(int count)
     {

@@ -333,7 +333,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
                 RequireWriter($"call {grain.Name}.{method.Name}, which is not");
             var call = new NestedInvocation(Classes.Get(grain.Name), grain, method.Name, sender);
             if (method.IsOneWay)
-                return Schedule(call, method.StoreArguments(arguments));
+                return Schedule(call, method.StoreArguments(arguments, Reader));
             RequireJoinable(call);
             call.Arguments = method.CopyArguments(arguments, Reader);
             _calls.Run(call);

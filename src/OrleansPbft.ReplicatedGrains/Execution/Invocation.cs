@@ -96,8 +96,10 @@ internal sealed class RootInvocation(GrainClass grain, GrainPath path, GrainCall
                 RequiresNames = true,
                 IsLiteral = transaction.Relay is not null,
                 Signer = signer,
+                SkippedNulls = call.Skipped?.ToHashSet(StringComparer.Ordinal),
             }
         );
+        Method.CheckNulls(Arguments);
     }
 
     public override void Complete(Task done) => Result = Method.WriteResult(done);

@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using System.Collections.ObjectModel;
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
@@ -88,7 +89,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
         var isSubstitute = actual != _created;
         if (isSubstitute)
             CheckSubstitute(value, isStored);
-        if (!IsDefault(isSubstitute ? FindComparer(actual)?.GetValue(value) : ComparerOf(value), isStored))
+        if (!IsDefault(isSubstitute ? ComparerOfSubstitute(value) : ComparerOf(value), isStored))
             throw new CodecException(
                 "has a comparer, which is not kept. Use the default comparer, and normalize the keys."
             );
@@ -116,6 +117,43 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     private static PropertyInfo? FindComparer(Type type) =>
         Array.Find(type.GetProperties(), static property => property.Name is "Comparer" or "KeyComparer");
 
+    /// <summary>Gets the comparer of a collection, or of the collection in which a view looks up its keys.</summary>
+    private static object? ComparerOfSubstitute(object collection)
+    {
+        if (FindViewed(collection) is not { } viewed)
+            return FindComparer(collection.GetType())?.GetValue(collection);
+        if (
+            KindOf(collection.GetType()) is nameof(ReadOnlyDictionary<,>) or nameof(ReadOnlySet<>)
+            && !IsKnown(viewed.GetType())
+        )
+            throw new CodecException(
+                $"is a view of a {TypeNames.Describe(viewed.GetType())}, which may compare keys in its own way. Use a copy in a Dictionary or a HashSet."
+            );
+        return ComparerOfSubstitute(viewed) is (IEqualityComparer<TKey> or IComparer<TKey>) and var comparer
+            ? comparer
+            : null;
+    }
+
+    /// <summary>Gets the collection behind a read-only wrapper, or behind the keys of a dictionary; null for other collections.</summary>
+    private static object? FindViewed(object collection) =>
+        collection.GetType() is var type
+        && (type.Namespace == typeof(ReadOnlySet<>).Namespace || type.Name is "KeyCollection" or "KeyList")
+        && TypeNames.IsOfPlatform(type)
+            ? type.GetFields(TypeMember.Own)
+                .FirstOrDefault(static field =>
+                    field.FieldType is { IsNested: false } viewed
+                    && viewed.IsAssignableTo(typeof(System.Collections.IEnumerable))
+                )
+                ?.GetValue(collection)
+            : null;
+
+    /// <summary>True for a collection of .NET, of the compiler or of this library, which is nothing but its elements and its comparer.</summary>
+    private static bool IsKnown(Type type) =>
+        type.IsArray
+        || type.Assembly == typeof(EntryTable).Assembly
+        || TypeNames.IsOfPlatform(type)
+        || type.IsDefined(typeof(CompilerGeneratedAttribute));
+
     // A client's code is not woven, so an argument may have the default, culture-dependent comparer.
     private static bool IsDefault(object? comparer, bool isStored) =>
         comparer is null
@@ -130,12 +168,7 @@ internal abstract class CollectionCodec<TCollection, TKey>(Type created) : Codec
     {
         var actual = value.GetType();
         var isDurable = actual.Assembly == typeof(EntryTable).Assembly;
-        var isPlain =
-            actual.IsArray
-            || isDurable
-            || TypeNames.IsOfPlatform(actual)
-            || actual.IsDefined(typeof(CompilerGeneratedAttribute));
-        if (!(_isView ? isPlain : Type.IsInterface && actual.IsArray))
+        if (!(_isView ? IsKnown(actual) : Type.IsInterface && actual.IsArray))
             throw new CodecException(
                 $"is a {TypeNames.Describe(actual)}, and would be read back as a {TypeNames.Describe(_created)}. Use that type."
             );

@@ -175,7 +175,7 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
         var next = 0;
         var discriminators = 0;
         var hasUnknown = false;
-        string? dropped = null;
+        List<(string Name, bool IsNull)>? dropped = null;
         decoder.Enter();
         for (var left = decoder.Pack.ReadMapHeader(); left > 0; left--)
         {
@@ -186,9 +186,14 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
                 if (index == DiscriminatorIndex && ++discriminators > 1)
                     throw new CodecException($"has the member '{Discriminator}' twice.");
                 hasUnknown |= index == UnknownIndex;
-                // Even false and 0 are values, because the member's default may be another.
-                if (index == UnknownIndex && dropped is null && !decoder.Pack.IsNil)
-                    dropped = ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key);
+                // Even false, 0 and null are values, because the member's default may be another.
+                if (index == UnknownIndex && decoder.Reader.Skipped is not null)
+                    (dropped ??= []).Add(
+                        (
+                            ValueDecoder.ToText(decoder.HasLabels ? StoredForm.WithoutLabel(key) : key),
+                            decoder.Pack.IsNil
+                        )
+                    );
                 StoredForm.Skip(ref decoder.Pack);
                 continue;
             }
@@ -211,8 +216,8 @@ internal sealed class MemberSet<T>(IEnumerable<TypeMember> members, Codecs codec
             throw new CodecException(
                 $"has an unknown member and lacks '{Members[missing].Name}', which may have been renamed."
             );
-        if (dropped is not null)
-            decoder.Reader.Skipped?.Add(typeof(T), GrainFailure.Shorten(dropped, 100));
+        for (var index = 0; index < dropped?.Count; index++)
+            decoder.Reader.Skipped!.Add(typeof(T), dropped[index].Name, dropped[index].IsNull);
         if (isRead is null ? next == keys.Length : !isRead.AsSpan().Contains(false))
             return null;
         isRead ??= FlagFirst(next);

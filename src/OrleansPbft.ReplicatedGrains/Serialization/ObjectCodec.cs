@@ -191,7 +191,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
 
     private void WriteMembers(ref ValueEncoder encoder, T value, string? discriminator)
     {
-        if (encoder.Skipped?.Find(Type) is { } skipped)
+        if (encoder.Skipped?.Add(Type) is { } skipped)
             throw Outdated(skipped);
         encoder.ReadingRunsCode |= _hasIgnored;
         if (IsOwned)
@@ -265,8 +265,13 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         var defaults = _defaults.Value;
         for (var index = 0; index < isRead?.Length; index++)
         {
-            if (!isRead[index] && defaults?.Has(_members.Members[index]) != true)
-                throw Lacks(_members.Members[index].Name, decoder.Use);
+            var member = _members.Members[index];
+            if (!isRead[index] && decoder.Reader.Unsent?.Includes(Type, member) == true)
+                throw new CodecException(
+                    $"lacks the member '{member.Name}', which its publisher has retired. Remove that member from {TypeNames.Describe(Type)}."
+                );
+            if (!isRead[index] && defaults?.Has(member) != true)
+                throw Lacks(member.Name, decoder.Use);
         }
 
         var reads = GrainTransaction.Current?.EnvironmentReads;
@@ -275,16 +280,31 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
         decoder.IsConstructing = false;
         if (isRead is not null && GrainTransaction.Current?.EnvironmentReads != reads)
             NoteKnown(decoder.Reader.KnownMembers, isRead);
-        for (var index = 0; decoder.Reader.IsLiteral && index < isRead?.Length; index++)
+        for (var index = 0; index < isRead?.Length; index++)
         {
-            if (!isRead[index] && _members.Members[index].Field.GetValue(created) is not null)
-                throw new CodecException(
-                    $"lacks the member '{_members.Members[index].Name}'. A signed call may leave out only what is null by default."
-                );
+            if (!isRead[index])
+                RequireOmissible(decoder.Reader, _members.Members[index], created);
         }
 
         _members.Move(ref stored, ref created, isRead);
         return created;
+    }
+
+    /// <summary>Refuses an omitted member whose default is not null, if its caller may have meant null.</summary>
+    private static void RequireOmissible(ValueReader reader, TypeMember member, T created)
+    {
+        if (
+            (reader.IsLiteral || reader.SkippedNulls?.Contains(member.Name) == true)
+            && member.Field.GetValue(created) is not null
+        )
+            throw new CodecException(
+                $"lacks the member '{member.Name}'. "
+                    + (
+                        reader.IsLiteral
+                            ? "A signed call may leave out only what is null by default."
+                            : "The caller has read a null for that member, which the default would replace. Update the program to the replicas' version. See 'pbft docs upgrades upgrade-the-callers'."
+                    )
+            );
     }
 
     /// <summary>Adds one object's stored members to <see cref="ValueReader.KnownMembers"/>.</summary>
@@ -302,7 +322,7 @@ internal sealed class ObjectCodec<T> : Codec<T>, IObjectCodec
     private PbftOperationException Outdated(string member) =>
         new(
             ExecutionStatus.Rejected,
-            $"Nothing was sent, because this program's {TypeNames.Describe(Type)} lacks the member '{member}'. The replicas have sent a value for that member, which the call could erase. "
+            $"Nothing was sent, because this program's {TypeNames.Describe(Type)} lacks the member '{GrainFailure.Shorten(member, 100)}'. The replicas have sent a value for that member, which the call could erase. "
                 + "Update the program to the replicas' version. See 'pbft docs upgrades upgrade-the-callers'."
         );
 

@@ -60,7 +60,7 @@ internal ref struct ValueEncoder(MessagePackBuffer buffer, ValueUse use, ObjectO
     public Dictionary<MemberSet, bool[]>? KnownMembers { get; init; }
 
     /// <summary>For the arguments of a caller outside of the replicas, the types that it must not send.</summary>
-    public SkippedMembers? Skipped { get; init; }
+    public SkippedMembers.Check? Skipped { get; init; }
 
     public readonly Span<byte> Scratch => Buffer.Scratch;
 

@@ -30,11 +30,17 @@ internal sealed record ValueReader(IGrainReferenceFactory? References, bool IsEx
     /// </summary>
     public bool SkipsUnknownMembers { get; init; }
 
-    /// <summary>If not null, receives the unknown members that had a value.</summary>
+    /// <summary>If not null, receives the unknown members.</summary>
     public SkippedMembers? Skipped { get; init; }
 
+    /// <summary>For the arguments of a client, its <see cref="GrainCall.Skipped"/>. A default must not replace such a null.</summary>
+    public IReadOnlySet<string>? SkippedNulls { get; init; }
+
+    /// <summary>For a message, what its publisher's classes have retired. A default would be an invented value.</summary>
+    public RetiredMembers? Unsent { get; init; }
+
     /// <summary>
-    /// True for the answer to a call. It has every member of the replicas' types, so a default would be an invented value.
+    /// True for the answer to a call, and for an observer's call. It has every member of the replicas' types, so a default would be an invented value.
     /// </summary>
     public bool RequiresAllMembers { get; init; }
 

@@ -61,7 +61,7 @@ internal static class ValueWriter
         object? value,
         in ValueName what,
         ObjectOwners? owners = null,
-        SkippedMembers? skipped = null
+        SkippedMembers.Check? skipped = null
     )
     {
         using var buffer = MessagePackBuffer.Rent();
@@ -96,7 +96,7 @@ internal static class ValueWriter
         in ValueName what,
         ObjectOwners? owners,
         Dictionary<MemberSet, bool[]>? known = null,
-        SkippedMembers? skipped = null
+        SkippedMembers.Check? skipped = null
     )
     {
         var isChecked = ValueEncoder.IsChecked(use);

@@ -16,7 +16,13 @@ internal class PersistentState<TState>(GrainActivation activation, GrainFacet fa
     public TState State
     {
         get => (TState)Tracked.Value!;
-        set => Tracked.Value = value;
+        set =>
+            Tracked.Value =
+                value is null && facet.IsNeverNull && Tracked.Value is not null
+                    ? throw new OperationRejectedException(
+                        $"The state '{facet.Name}' of {activation.Path} cannot be null. To delete it, call ClearStateAsync."
+                    )
+                    : value;
     }
 
     /// <summary>Always null, because calls are serialized and no write can conflict.</summary>

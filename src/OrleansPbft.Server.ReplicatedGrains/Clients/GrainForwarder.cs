@@ -36,7 +36,7 @@ internal class GrainForwarder : DispatchProxy, IGrainForwarder, IIncomingGrainCa
         if (method.TakesObservers)
             await _services.GetRequiredService<ObserverDispatcher>().ListenAsync();
         // The silo signs this. So it must go to the grain that the call filters have seen, and name no user.
-        var own = new GrainCall(_path.Name, _path.Key, call.Call, call.Args, call.Id);
+        var own = new GrainCall(_path.Name, _path.Key, call.Call, call.Args, call.Id) { Skipped = call.Skipped };
         return (
             await _services.GetRequiredService<GrainClient>().AskAsync(own, method.IsReadOnly, cancellationToken)
         ).Json;

@@ -195,7 +195,7 @@ internal static class GrainsApi
                 yield break;
             var page = pages.Current;
             foreach (var published in page.Events)
-                yield return new(JsonSerializer.Serialize(published with { Stored = null }, EventJson))
+                yield return new(JsonSerializer.Serialize(published with { Stored = null, Retired = null }, EventJson))
                 {
                     EventId = $"{after = published.Position}",
                 };

@@ -57,6 +57,36 @@ public sealed class SkippedMemberTests
         Assert.Equal(new("ada@new"), await Current.Get());
     }
 
+    [Fact]
+    public async Task A_skipped_null_counts_if_the_default_is_not_null()
+    {
+        await Older.Subscribe(new("ada@first"));
+        await Older.WithCallId("a").Subscribe(new("ada@second"));
+        Assert.Equal(new("ada@second", "weekly"), await Current.GetReader());
+        await Current.Subscribe(new("ada@old", Newsletter: null));
+        var read = await Older.GetReader();
+
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() =>
+            Older.Subscribe(read with { Mail = "ada@new" })
+        );
+        await Older.WithCallId("a").Subscribe(new("ada@second"));
+
+        Assert.Contains("lacks the member 'newsletter'. The caller has read a null", refusal.Message);
+        Assert.Equal(new("ada@old", Newsletter: null), await Current.GetReader());
+    }
+
+    [Fact]
+    public async Task A_signing_client_that_has_skipped_a_null_sends_the_type_only_if_the_default_is_null()
+    {
+        var older = _grains.EnrollSigningUser("ada@bank").GetGrain<Version1.IAddressBook>("ada");
+        await Current.Subscribe(new("ada@old", Newsletter: null));
+        var read = await older.GetReader();
+
+        await older.Update(await older.Get());
+
+        await Assert.ThrowsAsync<PbftOperationException>(() => older.Subscribe(read));
+    }
+
     [Theory]
     [InlineData("null", null)]
     [InlineData("false 0 0.00 \"\" [] {} true 1 \"0\" [0] {\"a\":0} {\"$base64\":\"AA==\"}", "added")]
@@ -70,7 +100,7 @@ public sealed class SkippedMemberTests
                     StoredForm.FromExport(Encoding.UTF8.GetBytes($$"""{"blank":null,"added":{{json}},"mail":""}""")),
                     ValueUse.Message
                 );
-            Assert.Equal(expected, skipped.Find(typeof(Version1.Contact)));
+            Assert.Equal(expected, skipped.BeginCheck()!.Add(typeof(Version1.Contact)));
         });
 
     [Fact]
@@ -154,6 +184,9 @@ public sealed class SkippedMemberTests
         await AssertRefusedAsync(injected.GetGrain<Version1.IAddressBook>("ada").Update(seen));
         await AssertRefusedAsync(injected.For(GrainCall.Service).GetGrain<Version1.IAddressBook>("ada").Update(seen));
         await ofClient.Note(Changed);
+        await current.Subscribe(new("ada@old", Newsletter: null));
+        var reader = await ofClient.GetReader();
+        await Assert.ThrowsAsync<PbftOperationException>(() => ofClient.Subscribe(reader));
         await AssertRefusedAsync(ofClient.Update(await ofClient.Get()));
         await using var client = await PbftClient.ConnectAsync(
             new PbftClientOptions().UseOrleans(cluster.Client),
@@ -195,8 +228,14 @@ public sealed class SkippedMemberTests
 
         public sealed record Contacts(List<Contact> All);
 
+        public sealed record Reader(string Mail);
+
         public interface IAddressBook : IReplicatedGrain, IGrainWithStringKey
         {
+            Task<Reader> GetReader();
+
+            Task Subscribe(Reader reader);
+
             Task<Contact> Get();
 
             Task Update(Contact contact);
@@ -228,8 +267,14 @@ public sealed class SkippedMemberTests
 
     public sealed record Contacts(List<Contact> All);
 
+    public sealed record Reader(string Mail, string? Newsletter = "weekly");
+
     public interface IAddressBook : IReplicatedGrain, IGrainWithStringKey
     {
+        Task<Reader> GetReader();
+
+        Task Subscribe(Reader reader);
+
         Task<Contact> Get();
 
         Task Update(Contact contact);
@@ -245,6 +290,11 @@ public sealed class SkippedMemberTests
     public sealed class AddressBook : ReplicatedGrain, IAddressBook
     {
         private Contact _contact = new("");
+        private Reader _reader = new("");
+
+        public Task<Reader> GetReader() => Task.FromResult(_reader);
+
+        public Task Subscribe(Reader reader) => Task.FromResult(_reader = reader);
 
         public Task<Contact> Get() => Task.FromResult(_contact);
 

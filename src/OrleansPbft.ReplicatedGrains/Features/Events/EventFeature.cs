@@ -106,10 +106,8 @@ internal sealed class EventFeature : CallFeature
                         && published.Position < new ErasureMark(transaction.State, sender).Position
                     )
                         ? null
-                        : published.WithoutRetired(
-                            transaction.Classes.Find(published.Publisher ?? name),
-                            transaction.FormatVersion
-                        )
+                        : published.WithoutRetired(PublisherOf(published), transaction.FormatVersion),
+                call.IsSet(3) ? published => published.FindRetiredMembers(PublisherOf(published)) : null
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
         }
@@ -119,6 +117,8 @@ internal sealed class EventFeature : CallFeature
         if (log.IsAtEnd(key, call.Argument<EventPosition>(2)))
             call.Transaction.Call!.Awaited = log.TopicsOf(key);
         return ServiceJson.Encode<object?>(null);
+
+        GrainClass? PublisherOf(StoredEvent published) => call.Transaction.Classes.Find(published.Publisher ?? name);
     }
 
     /// <remarks>The features that have logs of their own come earlier, and answer for those.</remarks>

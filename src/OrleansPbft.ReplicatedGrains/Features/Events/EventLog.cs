@@ -200,11 +200,13 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
     /// <param name="show">
     /// Gives an event as the reader may see it, or null to leave it out. It counts as read, so a page may be empty and have more.
     /// </param>
+    /// <param name="findRetired">Gives an event's <see cref="GrainEventDocument.Retired"/>.</param>
     public EventPage Read(
         string? key,
         EventPosition? after,
         int maxResultBytes = int.MaxValue,
-        Func<StoredEvent, StoredEvent?>? show = null
+        Func<StoredEvent, StoredEvent?>? show = null,
+        Func<StoredEvent, string[]?>? findRetired = null
     )
     {
         if (after is { } position && FindRefusal(key, position) is { } refusal)
@@ -219,7 +221,10 @@ internal sealed class EventLog(ServiceState state, string log, int capacity = Ev
         {
             GrainMeter.Charge(GrainPrices.StepsPerLookup);
             var shown = show is null ? published : show(published);
-            var document = (shown ?? published).ToDocument();
+            var document = (shown ?? published).ToDocument() with
+            {
+                Retired = shown is null ? null : findRetired?.Invoke(shown),
+            };
             room -= document.GetMaxJsonBytes();
             if (count > 0 && (room < 0 || count == MaxPageEvents))
                 return new(events, last, HasMore: true, IsExpired: false);

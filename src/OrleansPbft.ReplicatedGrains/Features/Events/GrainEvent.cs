@@ -63,7 +63,8 @@ public sealed class GrainEvent
     {
         try
         {
-            return _reader.ReadPayload(codec, Payload.Of(_event), Name);
+            var reader = _event.Retired is { } names ? _reader with { Unsent = new(names, Name, codec.Type) } : _reader;
+            return reader.ReadPayload(codec, Payload.Of(_event), Name);
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {

@@ -68,6 +68,15 @@ internal sealed record StoredEvent(
     public string? FindRetirement(GrainClass? publisher) =>
         publisher?.RetiredEvents is [_, ..] ? publisher.FindRetiredEvent(Name, Class ?? $"{Namespace}.{Name}") : null;
 
+    /// <inheritdoc cref="GrainEventDocument.Retired"/>
+    public string[]? FindRetiredMembers(GrainClass? publisher) =>
+        Name != ErasedName
+        && publisher is not null
+        && FindType(publisher.KnownTypes) is { } type
+        && RetiredMembers.NamesIn(publisher.Codecs.Of(type)) is [_, ..] names
+            ? names
+            : null;
+
     /// <summary>Converts the event for a subscriber. That needs no class of the application.</summary>
     public GrainEventDocument ToDocument()
     {

@@ -24,10 +24,14 @@ public static class GrainHistoryExtensions
     )
         where TGrain : IReplicatedGrain =>
         GrainFailure.RethrowAsync(
-            new GrainClient(client).ReadHistoryAsync(
-                GrainInterface.Of(typeof(TGrain)).Name,
-                key.Text,
-                query ?? new(),
+            ReadAsync(
+                new(client),
+                GrainCall.ReadHistory(
+                    GrainInterface.Of(typeof(TGrain)).Name,
+                    key.Text,
+                    query ?? new(),
+                    withRetired: true
+                ),
                 cancellationToken
             ),
             new ClientGrainFactory(client).Reader
@@ -79,9 +83,22 @@ public static class GrainHistoryExtensions
             new(published.Position, Time: default, Key: "", published.Name, published.Data, published.Namespace)
             {
                 Stored = published.Stored,
+                Retired = published.Retired,
             },
             client is null ? RemoteGrainFactory.CreateReader(new NoReferences()) : new ClientGrainFactory(client).Reader
         ).TryGet(out value);
+    }
+
+    private static async Task<GrainHistoryPage> ReadAsync(
+        GrainClient client,
+        GrainCall read,
+        CancellationToken cancelled
+    )
+    {
+        var page = HistoryJson.Decode((await client.AskAsync(read, isReadOnly: true, cancelled)).Json.Span);
+        foreach (var published in page.Entries.SelectMany(static entry => entry.Events ?? []))
+            published.Retired = page.Retired?.GetValueOrDefault(published.FullName);
+        return page with { Retired = null };
     }
 
     private sealed class NoReferences : IGrainReferenceFactory

@@ -129,7 +129,21 @@ internal sealed class HistoryFeature : CallFeature
         HistoryLimits.Abridge(call.State, changes, excessBytes, onlyRemovals: !call.WasAccepted);
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
-        call.Name == nameof(GrainCall.ReadHistory) ? HistoryJson.Encode(Read(call)) : null;
+        call.Name == nameof(GrainCall.ReadHistory) ? HistoryJson.Encode(WithRetired(Read(call), call)) : null;
+
+    /// <summary>Tells a reader that asks for it which members the classes of a page's events have retired.</summary>
+    private static GrainHistoryPage WithRetired(GrainHistoryPage page, BuiltInCall call)
+    {
+        SortedDictionary<string, string[]> retired = new(StringComparer.Ordinal);
+        foreach (var published in call.IsSet(3) ? page.Entries.SelectMany(static entry => entry.Events ?? []) : [])
+        {
+            var named = new StoredEvent(default, default, "", published.Name, Payload.Null, published.Namespace);
+            if (named.FindRetiredMembers(call.Class) is { } names)
+                retired[published.FullName] = names;
+        }
+
+        return retired.Count == 0 ? page : page with { Retired = retired };
+    }
 
     public override IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) =>
         grain.History is null ? [] : paths.Select(static path => new PredictedRow(GrainMetadata.KeyOf(path)));

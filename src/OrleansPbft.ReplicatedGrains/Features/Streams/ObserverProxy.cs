@@ -31,7 +31,7 @@ internal sealed partial record ObserverCall(string Observer, string Interface, P
     {
         try
         {
-            return method.ReadArguments(Args, reader, Names);
+            return method.ReadArguments(Args, reader with { RequiresAllMembers = true }, Names);
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {
@@ -82,7 +82,7 @@ internal class ObserverProxy : DispatchProxy
     protected override object? Invoke(MethodInfo? targetMethod, object?[]? args)
     {
         var (method, type) = (GrainMethod.Of(targetMethod!), targetMethod!.DeclaringType!);
-        var arguments = method.StoreArguments(args);
+        var arguments = method.StoreArguments(args, GrainTransaction.Running.Transaction.Reader);
         var call = StoredRecords.Encode(
             new ObserverCall(Id, ObserverCall.NameOf(type), arguments, method.ParameterNames)
         );

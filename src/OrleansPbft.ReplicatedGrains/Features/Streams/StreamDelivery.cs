@@ -88,6 +88,19 @@ internal sealed class StreamDelivery(ReplicatedGrain instance, StreamItem item) 
         MethodInfo MethodOf(string name) => chosen.GetMethod(name)!;
     }
 
-    private object? Read(Type type) =>
-        _grain.Transaction.Reader.ReadPayload(_grain.Class.Codecs.Of(type), item.Item, "The item");
+    private object? Read(Type type)
+    {
+        var reader = _grain.Transaction.Reader;
+        if (
+            item.Class is not ""
+            && item.Class != KnownTypes.NameOf(type)
+            && _grain.Transaction.Classes.Find(GrainPath.Parse(item.Sender!)!.Value.Name) is { } publisher
+            && publisher.KnownTypes.Find(item.Class) is { } published
+        )
+            reader = reader with
+            {
+                Unsent = new(RetiredMembers.NamesIn(publisher.Codecs.Of(published)), item.Type, type),
+            };
+        return reader.ReadPayload(_grain.Class.Codecs.Of(type), item.Item, "The item");
+    }
 }

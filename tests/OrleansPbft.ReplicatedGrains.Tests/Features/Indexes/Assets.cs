@@ -1,9 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Concurrency;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Indexes;
 
-public sealed record Facts(string Owner, string? Colour = "red", int Size = 1);
+public sealed record Facts([property: AllowNull] string Owner, string? Colour = "red", int Size = 1);
 
 public interface IAsset : IReplicatedGrain, IGrainWithStringKey
 {

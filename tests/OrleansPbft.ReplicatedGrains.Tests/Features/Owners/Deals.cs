@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains.Tests.Owners;
 public interface IDeal : IReplicatedGrain, IGrainWithStringKey
 {
     /// <summary>Stores the parties, adds a note, and publishes an event.</summary>
-    Task Share(params string[] parties);
+    Task Share(params string?[] parties);
 
     /// <summary>Erases the history, and then does the same as <see cref="Share"/>.</summary>
     Task ShareAnew(params string[] parties);
@@ -37,9 +37,9 @@ public abstract class DealBase(IReplicatedList<string> notes) : ReplicatedGrain,
 
     protected string[] Parties { get; private set; } = [];
 
-    public Task Share(params string[] parties)
+    public Task Share(params string?[] parties)
     {
-        Parties = parties;
+        Parties = parties!;
         notes.Add("shared");
         Publish(new Shared(parties.Length));
         return Task.CompletedTask;
