@@ -1,7 +1,6 @@
 using System.CommandLine;
 using System.Text.Json;
 using System.Text.Json.Nodes;
-using OrleansPbft.Admin;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;

@@ -1,8 +1,12 @@
+using System.Buffers;
+
 namespace OrleansPbft.Client;
 
 /// <summary>Writes a value into a command that we suggest, so that the shell and the console's prompt read just that value.</summary>
 internal static class ShellWord
 {
+    private static readonly SearchValues<char> InterpretedOnWindows = SearchValues.Create("\"$`%!“”„");
+
     /// <summary>Quotes a path, or gives a placeholder if no quotes can protect it.</summary>
     public static string OfPath(string path) => TryQuote(path, OperatingSystem.IsWindows()) ?? "PATH";
 
@@ -28,7 +32,7 @@ internal static class ShellWord
         if (!forWindows)
             return $"'{word.Replace("'", "'\"'\"'", StringComparison.Ordinal)}'";
         var isInterpreted =
-            word.AsSpan().ContainsAny("\"$`%!“”„")
+            word.AsSpan().ContainsAny(InterpretedOnWindows)
             || word.EndsWith('\\')
             || word.Contains(@"\\", StringComparison.Ordinal);
         return isInterpreted ? null : $"\"{word}\"";

@@ -40,7 +40,8 @@ internal class EscapingLogger(ILogger inner, bool escapes = true) : ILogger
         // Providers for structured logs read the values, and the others the message.
         var values = state as IEnumerable<KeyValuePair<string, object?>> ?? [];
         var entry = new Entry(TerminalText.EscapeLine(formatter(state, exception)), values.Select(Escape));
-        inner.Log(logLevel, eventId, entry, EscapedException.For(exception), static (entry, _) => entry.ToString());
+        var failure = EscapedException.For(exception);
+        inner.Log(logLevel, eventId, entry, failure, static (entry, _) => entry.ToString());
     }
 
     private static KeyValuePair<string, object?> Escape(KeyValuePair<string, object?> value) =>

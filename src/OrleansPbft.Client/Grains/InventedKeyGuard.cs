@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Client;
 
 /// <summary>Refuses call ids under a key that the client has made for itself, and that ends with its process.</summary>

@@ -52,11 +52,13 @@ internal sealed class MemberFilter(Func<MemberSet, string, bool> isHidden)
                 Remove(rows, elements),
             (_, [var inner]) when Nullable.GetUnderlyingType(codec.Type) is not null => Remove(inner, json),
             _ when codec is IObjectCodec => false,
-            (JsonArray list, [var element]) => list.Count(one => Remove(element, one)) > 0,
-            (JsonObject map, [_, var element]) => map.Count(entry => Remove(element, entry.Value)) > 0,
+            (JsonArray list, [var element]) => list.Aggregate(false, (any, one) => any | Remove(element, one)),
+            (JsonObject map, [_, var element]) => map.Aggregate(false, (any, entry) =>
+                any | Remove(element, entry.Value)
+            ),
             (JsonArray pairs, [var key, var element]) => pairs
                 .OfType<JsonObject>()
-                .Count(pair => Remove(key, pair["key"]) | Remove(element, pair["value"])) > 0,
+                .Aggregate(false, (any, pair) => any | Remove(key, pair["key"]) | Remove(element, pair["value"])),
             _ => false,
         };
 

@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.AspNetCore.Http.Extensions;
-using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 using OrleansPbft.Node;
