@@ -39,7 +39,8 @@ finish_checks() {
 # The README's test command. Here it also writes down what it counted.
 run_tests() { dotnet test --logger trx --results-directory "$results" "$@"; }
 
-check_format() { dotnet tool restore && dotnet csharpier check .; }
+# The check for CSharpier's MSBuild package walks all folders, and fails if another step deletes one meanwhile.
+check_format() { dotnet tool restore && dotnet csharpier check --no-msbuild-check .; }
 
 # Installs what the tests need, and the Debian packages that are given.
 install_programs() {
