@@ -6,7 +6,8 @@ public sealed class FormatVersionUseTests
 {
     /// <summary>
     /// The options have the version of the silo's start, so a local cluster would replay older batches with the new
-    /// behaviour. Only the configuration may use them, because no local cluster has that service.
+    /// behaviour. So only these may use them: the configuration, which no local cluster has, and what no journal records:
+    /// unordered reads, the decision to poll, and the checks of imports and upgrades.
     /// </summary>
     [Fact]
     [Trait("Category", "Long")]
@@ -15,7 +16,14 @@ public sealed class FormatVersionUseTests
         string[] projects = ["Services", "ReplicatedGrains", "Server.ReplicatedGrains"];
 
         Assert.Equal(
-            ["ClusterConfiguration", "ConfigurationRules"],
+            [
+                "ClusterConfiguration",
+                "ConfigurationRules",
+                "GrainImport",
+                "ReplicatedGrainService",
+                "RunningCall",
+                "StoredStateCheck",
+            ],
             projects.SelectMany(FindReaders).Distinct().Order()
         );
     }

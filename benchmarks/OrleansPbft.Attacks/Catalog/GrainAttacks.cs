@@ -199,6 +199,13 @@ internal static class GrainAttacks
                 )
             )
             .RejectedWith("not signed"),
+        OfOutbox("DecideWork", "wrong signatures", static _ =>
+                GrainCall.DecideWork(
+                    new WorkDecision(AttackedFederation.FaultyMember, Id: default, Discards: true),
+                    AdministrationAttacks.WrongSignature
+                )
+            )
+            .RejectedWith("not signed"),
         Of("SetRoles", "32 roles", SetRoles),
         Of("AllowUsers", "32 roles", static number =>
             number % 2 == 0 ? SetRoles(number) : GrainCall.AllowUsers(ClientOf(number - 1), new(OwnDomain, Roles))

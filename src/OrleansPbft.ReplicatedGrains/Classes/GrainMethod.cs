@@ -259,8 +259,6 @@ internal sealed class GrainMethod
                 values[i] = isGiven ? decode(reader, _arguments[i], arguments[index]) : DefaultOf(_parameters[i]);
                 if (values[i] is null && _isNeverNull[i] && isGiven)
                     throw new CodecException("is null.");
-                if (!isGiven && reader.RequiresAllMembers)
-                    throw new CodecException("is missing, because the replicas' version does not send it.");
                 if (values[i] is not null && !isGiven && reader.IsLiteral)
                     throw new CodecException("is missing. A signed call may leave out only what is null by default.");
             }

@@ -194,20 +194,11 @@ internal sealed class LocalJournals(
 
     private string HowToStartEmpty => LocalStorage.HowToStartEmpty(options.Value.JournalDirectory);
 
-    private void Acquire(ClusterId cluster, ReplicaId replica)
-    {
-        try
-        {
-            _directories.Add(
-                replica,
-                Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new()))
-            );
-        }
-        catch (JournalMismatchException other)
-        {
-            throw new JournalMismatchException($"{other.Message} {HowToStartEmpty}");
-        }
-    }
+    private void Acquire(ClusterId cluster, ReplicaId replica) =>
+        _directories.Add(
+            replica,
+            Access(replica, () => JournalDirectory.Acquire(MediumOf(replica), cluster, replica, new()))
+        );
 
     private RecoveredJournal Open(ReplicaId replica)
     {
@@ -223,9 +214,23 @@ internal sealed class LocalJournals(
 
     private bool IsNew(ReplicaId replica) => Access(replica, () => new BootstrapMarker(PathOf(replica)).Exists);
 
-    private void Access(ReplicaId replica, Action use) => JournalAccessException.Guard(PathOf(replica), use);
+    private void Access(ReplicaId replica, Action use) => Access(replica, () =>
+        {
+            use();
+            return true;
+        });
 
-    private T Access<T>(ReplicaId replica, Func<T> use) => JournalAccessException.Guard(PathOf(replica), use);
+    private T Access<T>(ReplicaId replica, Func<T> use)
+    {
+        try
+        {
+            return JournalAccessException.Guard(PathOf(replica), use);
+        }
+        catch (JournalMismatchException other) // as when another program has used the same directory
+        {
+            throw new JournalMismatchException($"{other.Message} {HowToStartEmpty}");
+        }
+    }
 
     private IJournalStorage MediumOf(ReplicaId replica) => MediumOf(PathOf(replica));
 

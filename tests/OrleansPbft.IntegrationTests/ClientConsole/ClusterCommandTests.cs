@@ -35,7 +35,11 @@ public sealed class ClusterCommandTests : IAsyncDisposable
             start.Output,
             StringComparison.Ordinal
         );
-        Assert.EndsWith($"--config \"{Folder}/client\" call\n", start.Output, StringComparison.Ordinal);
+        Assert.EndsWith(
+            $"--config {Client.ShellWord.OfPath($"{Folder}/client")} call\n",
+            start.Output,
+            StringComparison.Ordinal
+        );
 
         var stop = await RunAsync("stop", "--json");
 
@@ -404,7 +408,7 @@ public sealed class ClusterCommandTests : IAsyncDisposable
 
         var run = await ConsoleRun.OfAsync("--config", Silo(0).FullName, "members", "declare-lost");
 
-        Assert.Contains($"'pbft keys show {key}'", run.Errors, StringComparison.Ordinal);
+        Assert.Contains($"'pbft keys show' shows for {key},", run.Errors, StringComparison.Ordinal);
         Assert.Equal(before, KeyFile.PublicKeyIn(key));
         Assert.Contains($"{before!.Value.Fingerprint}", (await ConsoleRun.OfAsync("keys", "show", key)).Output);
     }

@@ -1,4 +1,5 @@
 using Orleans.Streams;
+using OrleansPbft.Client;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 
@@ -64,6 +65,22 @@ public sealed class RetiredMemberTests
         AssertRetired("isInsured", Assert.Throws<PbftOperationException>(_tester.RunScheduledWork));
     }
 
+    /// <remarks>An observer in this process cannot have older classes, because its interface is found by its name.</remarks>
+    [Fact]
+    public async Task The_call_of_an_observer_lists_the_retired_members_of_its_arguments()
+    {
+        var dock = new Dock();
+
+        await Grain.Tell(_tester.GetGrainFactory().CreateObjectReference<IDock>(dock));
+
+        var page = await new GrainClient(_tester).ReadAsync<EventPage>(
+            GrainCall.ReadEvents(ObserverCall.Log, key: null, after: null, withRetired: true),
+            Cancelled
+        );
+        Assert.EndsWith("Pallet.1", Assert.Single(Assert.Single(page!.Events).Retired!), StringComparison.Ordinal);
+        Assert.Equal(new(3), await dock.Received.Task.InTime());
+    }
+
     private static void AssertRetired(string member, Exception failure) =>
         Assert.Contains($"'{member}', which its publisher has retired", failure.Message, StringComparison.Ordinal);
 
@@ -72,6 +89,9 @@ public sealed class RetiredMemberTests
 
     [Retired(1)]
     public sealed record Parcel([property: Id(0)] int Pieces);
+
+    [GenerateSerializer, Retired(1)]
+    public sealed record Pallet([property: Id(0)] int Pieces);
 
     public sealed record Declaration(Parcel Parcel, bool IsInsured = false);
 
@@ -96,6 +116,20 @@ public sealed class RetiredMemberTests
     public interface IShipper : IReplicatedGrain, IGrainWithStringKey
     {
         Task Ship();
+
+        Task Tell(IDock dock);
+    }
+
+    public interface IDock : IGrainObserver
+    {
+        Task OnShipped(Pallet shipped);
+    }
+
+    private sealed class Dock : IDock
+    {
+        public TaskCompletionSource<Pallet> Received { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task OnShipped(Pallet shipped) => Task.FromResult(Received.TrySetResult(shipped));
     }
 
     public interface ICustoms : IReplicatedGrain, IGrainWithStringKey;
@@ -104,6 +138,8 @@ public sealed class RetiredMemberTests
     [AllowRead(GrainData.Events | GrainData.History)]
     public sealed class Shipper : ReplicatedGrain, IShipper
     {
+        public Task Tell(IDock dock) => dock.OnShipped(new(3));
+
         public Task Ship()
         {
             Publish(new Shipped(new(3)));

@@ -58,6 +58,7 @@ public sealed class ClusterTargetTests
         options.MaxWaitingCalls = 0;
         options.Transport.MessageBytes = 0;
 
-        Assert.True(target.HasSameOptions(new(new() { Endpoints = [new(Silo)] })));
+        using var unchanged = ClusterTarget.Load(new() { Endpoints = [new(Silo)] });
+        Assert.True(target.HasSameOptions(unchanged));
     }
 }

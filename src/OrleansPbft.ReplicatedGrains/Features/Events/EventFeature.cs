@@ -82,13 +82,15 @@ internal sealed class EventFeature : CallFeature
             : null;
 
     /// <summary>Answers a subscriber that may read the events of this key, or of all keys if it is null.</summary>
+    /// <param name="findRetired">Lists an entry's retired members, if they are not those of its own class.</param>
     /// <param name="tenures">The parts of the key's past that the subscriber may read; null for all.</param>
     public static byte[] Answer(
         BuiltInCall call,
         string name,
         string? key,
         Func<EventPage, EventPage>? restrict = null,
-        Tenure[]? tenures = null
+        Tenure[]? tenures = null,
+        Func<StoredEvent, string[]?>? findRetired = null
     )
     {
         var transaction = call.Transaction;
@@ -107,7 +109,9 @@ internal sealed class EventFeature : CallFeature
                     )
                         ? null
                         : published.WithoutRetired(PublisherOf(published), transaction.FormatVersion),
-                call.IsSet(3) ? published => published.FindRetiredMembers(PublisherOf(published)) : null
+                call.IsSet(3)
+                    ? findRetired ?? (published => published.FindRetiredMembers(PublisherOf(published)))
+                    : null
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
         }

@@ -156,6 +156,8 @@ internal sealed partial class ObserverDispatcher(
             if (Find(call) is var (observer, reader))
             {
                 var method = call.FindMethod(observer.GetType().GetInterfaces(), published.Name);
+                if (published.Retired is { } retired)
+                    reader = reader with { Unsent = new(retired, published.Name, typeof(void)) };
                 await method.Invoke(observer, call.ReadArguments(method, reader));
             }
             else if (

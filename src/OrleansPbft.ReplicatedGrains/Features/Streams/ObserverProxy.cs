@@ -1,4 +1,5 @@
 using System.Reflection;
+using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.RegularExpressions;
 using OrleansPbft.Services;
@@ -14,8 +15,25 @@ internal sealed partial record ObserverCall(string Observer, string Interface, P
     /// <summary>The name of the log of all such calls. The key of each event is the id of the observer's client.</summary>
     public const string Log = "~observers";
 
+    private static readonly ConditionalWeakTable<GrainClass, string[]> Retired = [];
+
     /// <summary>Leaves out the versions of assemblies, which may differ between replicas with the same code.</summary>
     public static string NameOf(Type contract) => Versions().Replace(contract.AssemblyQualifiedName!, "");
+
+    /// <summary>Lists the members that a class has retired from the arguments of its observers; null if there are none.</summary>
+    public static string[]? FindRetiredMembers(GrainClass sender) => Retired.GetValue(sender, static sender => [
+                .. (
+                    from part in sender.Values
+                    where part.Codec.Type.IsAssignableTo(typeof(IGrainObserver))
+                    from contract in part.Codec.Type.GetInterfaces().Append(part.Codec.Type)
+                    from method in contract.GetMethods()
+                    from parameter in method.GetParameters()
+                    from name in RetiredMembers.NamesIn(sender.Codecs.Of(parameter.ParameterType))
+                    select name
+                )
+                    .Distinct()
+                    .Order(StringComparer.Ordinal),
+            ]) is [_, ..] names ? names : null;
 
     /// <exception cref="PbftResultUnreadableException">None of the interfaces has the called method.</exception>
     public GrainMethod FindMethod(Type[] interfaces, string name) =>
@@ -31,7 +49,7 @@ internal sealed partial record ObserverCall(string Observer, string Interface, P
     {
         try
         {
-            return method.ReadArguments(Args, reader with { RequiresAllMembers = true }, Names);
+            return method.ReadArguments(Args, reader, Names);
         }
         catch (Exception failure) // reading may run the application's code, such as GetHashCode
         {

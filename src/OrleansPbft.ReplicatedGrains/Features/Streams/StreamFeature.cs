@@ -28,7 +28,11 @@ internal sealed class StreamFeature : CallFeature
         EventFeature.SourceOf(call) switch
         {
             (ObserverCall.Log, _) => call.Transaction.User is null
-                ? EventFeature.Answer(call, ObserverCall.Log, $"{call.Transaction.Caller}")
+                ? EventFeature.Answer(call, ObserverCall.Log, $"{call.Transaction.Caller}", findRetired: published =>
+                    published.FindSender() is { } sender && call.Transaction.Classes.Find(sender.Name) is { } grain
+                        ? ObserverCall.FindRetiredMembers(grain)
+                        : null
+                )
                 : throw new UnauthorizedAccessException(
                     "A user may not read the calls of the server's observers. Create the observer directly with the client that ForUser returns."
                 ),

@@ -46,9 +46,10 @@ public class ScriptedSilo : IAsyncLifetime
         builder.WebHost.UseUrls(Address);
         builder.UseOrleans(silo =>
         {
-            silo.UseSingleSiloClustering().UseSmallDirectoryCache().DefaultToMemory();
+            silo.UseSingleSiloClustering().UseSmallDirectoryCache();
             silo.AddPbftLocalCluster(options =>
             {
+                options.JournalDirectory = PbftOptions.InMemory;
                 options.FaultInjection.Enabled = true;
                 // So that the view does not depend on the machine's speed.
                 options.Protocol = options.Protocol with { PrimaryTerm = TimeSpan.FromDays(1) };

@@ -64,6 +64,21 @@ public sealed class LocalStorageTests : IDisposable
         Assert.Contains("of a member must be a directory", refusal.Message, StringComparison.Ordinal);
     }
 
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task The_data_of_another_program_tells_how_to_start_empty()
+    {
+        await (await TestSilo.StartAsync(1, options => options.JournalDirectory = _directory.FullName)).DisposeAsync();
+
+        var refusal = await Assert.ThrowsAnyAsync<JournalException>(() =>
+            TestSilo.StartAsync(1, options =>
+                (options.JournalDirectory, options.Service) = (_directory.FullName, "KeyValueStore")
+            )
+        );
+
+        Assert.Contains($"To start empty, move {_directory.FullName} away", refusal.Message, StringComparison.Ordinal);
+    }
+
     [Theory]
     [InlineData(7, "")]
     [InlineData(4, "f000000000000000000000000000000b")]

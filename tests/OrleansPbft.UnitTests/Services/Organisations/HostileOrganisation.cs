@@ -105,6 +105,7 @@ internal sealed class HostileOrganisation
             [Signed] = () => Sign(Choose("eve@rival", "ada@north"), Method(), _sender),
             ["Grains/Remind"] = static () => GrainCall.Remind.Encode(),
             ["Grains/Answer"] = () => Encode(AnswerOf(Choose(_ownRequest, _victim.Request), Member(), _signer)),
+            ["Grains/DecideWork"] = () => Encode(Decide(new(Member(), Id: default, Discards: Choose(false, true)))),
             ["Grains/SetRoles"] = () => Encode(SetRoles(Client(), Name())),
             ["Grains/AllowUsers"] = () => Encode(GrainCall.AllowUsers(IdOf(Client()), Grant())),
             ["Grains/RemoveRoles"] = () => Encode(GrainCall.RemoveRoles(IdOf(Client()))),
@@ -189,6 +190,12 @@ internal sealed class HostileOrganisation
         );
         return Encoding.UTF8.GetBytes(new CallSigner(key).Sign(claims));
     }
+
+    private GrainCall Decide(WorkDecision decision) =>
+        GrainCall.DecideWork(
+            decision,
+            decision.InputFor($"{_cluster.Grains.Cluster}", Key(_sender).ClientId).Sign(Key(_signer))
+        );
 
     private string Member() => Choose("d", "a");
 
