@@ -119,7 +119,7 @@ internal static class FailedWorkCommand
                 + (work.Stream is null ? "" : $", at {work.Published} of the stream {work.Stream}")
                 + $"; sent {work.Since:u}"
                 + (work.Member is null ? "" : $"; charged to {work.Member}")
-                + (work.Discards is [] ? "" : $"; discarded by {string.Join(", ", work.Discards)}"),
+                + (work.Discards is [] ? "" : $"; votes to discard it: {string.Join(", ", work.Discards)}"),
             $"  {work.Error}",
         ];
     }

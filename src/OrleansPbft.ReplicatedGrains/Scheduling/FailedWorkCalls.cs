@@ -62,6 +62,8 @@ internal sealed class FailedWorkCalls(GrainTransaction transaction)
             );
         if (failed.Member is { } charged && charged != member && transaction.Members.Names.Contains(charged))
             throw new OperationRejectedException($"Only {charged}, which is charged for this work, may retry it.");
+        if (failed.Work.FindObstacleToRetry(transaction) is { } obstacle)
+            throw new OperationRejectedException($"{obstacle} Discard it.");
         _store.Remove(failed);
         try
         {

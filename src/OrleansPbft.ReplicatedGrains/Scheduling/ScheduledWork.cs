@@ -87,6 +87,9 @@ internal abstract record ScheduledWork(string Grain, string Key, string Name, lo
     /// <summary>Returns what to keep of work that has failed, and that <see cref="AfterFailure"/> does not follow up.</summary>
     public virtual FailedWork? Keep(string error) => null;
 
+    /// <summary>Says why kept work must not run any more; null if it may be retried.</summary>
+    public virtual string? FindObstacleToRetry(GrainTransaction transaction) => null;
+
     /// <summary>Returns the record of a gap in place of this work; null for work that is kept even without room.</summary>
     public virtual FailedWork? Miss() => null;
 

@@ -24,6 +24,9 @@ public interface IKeptPurse : IReplicatedGrain, IGrainWithStringKey
     [AllowAnonymous]
     Task Freeze(bool isFrozen);
 
+    [AllowAnonymous]
+    Task Close();
+
     [OneWay, GrainsOnly]
     Task Receive(int cents);
 
@@ -118,6 +121,25 @@ public sealed class FailedWorkTests
         Assert.Equal("", await WaitingAsync("ada"));
     }
 
+    [Theory]
+    [InlineData("ada", "has erased its history")]
+    [InlineData("bob", "no longer subscribes")]
+    public async Task An_item_that_was_erased_or_has_no_subscriber_can_only_be_discarded(string closed, string reason)
+    {
+        await Ada.Freeze(false);
+        await Bob.Subscribe(handlesErrors: false);
+        await Bob.Freeze(true);
+        await Ada.Announce("explicit", 1, padding: 0);
+        Assert.Throws<PbftOperationException>(_tester.RunScheduledWork);
+        await Bob.Freeze(false);
+        await _tester.GetGrain<IKeptPurse>(closed).Close();
+
+        var refusal = Assert.Throws<PbftOperationException>(() => _tester.RetryFailedWork());
+
+        Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
+        Assert.Equal(("", 1), (await Bob.Log(), _tester.DiscardFailedWork()));
+    }
+
     [Fact]
     public async Task A_full_state_keeps_a_call_and_counts_items_in_one_gap()
     {
@@ -208,6 +230,13 @@ public sealed class FailedWorkTests
             handleFactory.Create<string>().ResumeAsync(OnItem);
 
         public Task Freeze(bool isFrozen) => Task.FromResult(_isFrozen = isFrozen);
+
+        public Task Close()
+        {
+            DeleteGrain();
+            EraseHistory();
+            return Task.CompletedTask;
+        }
 
         public Task Receive(int cents) => OnItem($"{cents}", token: null);
 

@@ -43,6 +43,7 @@ internal sealed record IndexParts(string[] Names, string[] Types)
                 part is var (name, type, (newName, newType))
                 && (
                     type != newType
+                    || (name is "" && hasOtherCode && Types.Count(other => other == type) > 1) // they may have swapped
                     || (
                         name != newName
                         && name is not ""

@@ -54,6 +54,13 @@ internal sealed record StreamItem(
     public override FailedWork Keep(string error) =>
         new(this with { Error = null }, Error ?? error, Missed, Discards: []);
 
+    public override string? FindObstacleToRetry(GrainTransaction transaction) =>
+        Published < new ErasureMark(transaction.State, GrainPath.Parse(Sender!)!.Value).Position
+            ? "The item's publisher has erased its history since."
+        : !IsImplicit && new Subscriptions(transaction.State).Find(StreamPath.Parse(Name), Path) is null
+            ? $"{Path} no longer subscribes to the item's stream."
+        : null;
+
     public override FailedWork Miss() =>
         new(
             this with

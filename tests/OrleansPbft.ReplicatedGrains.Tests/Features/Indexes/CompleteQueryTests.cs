@@ -180,6 +180,8 @@ public sealed class CompleteQueryTests : IDisposable
     [InlineData(typeof(Route), typeof(Retyped), true, true)]
     [InlineData(typeof(Route), typeof(Replaced), true, false)]
     [InlineData(typeof(Nested), typeof(NestedReversed), true, true)]
+    [InlineData(typeof(Unnamed), typeof(UnnamedReversed), true, false)]
+    [InlineData(typeof(Unnamed), typeof(Route), false, false)]
     [InlineData(typeof(Route), typeof(Renamed), false, false)]
     [InlineData(typeof(Route), typeof(Extended), false, false)]
     [InlineData(typeof(Extended), typeof(Route), false, false)]
@@ -241,6 +243,18 @@ public sealed class CompleteQueryTests : IDisposable
     {
         [Indexed]
         public (string Who, string? Colour) Owner => (Facts!.Owner, Facts.Colour);
+    }
+
+    public sealed class Unnamed : AssetBase
+    {
+        [Indexed]
+        public (string, string?) Owner => (Facts!.Owner, Facts.Colour);
+    }
+
+    public sealed class UnnamedReversed : AssetBase
+    {
+        [Indexed]
+        public (string?, string) Owner => (Facts!.Colour, Facts.Owner);
     }
 
     public sealed class Renamed : AssetBase
