@@ -66,14 +66,12 @@ public sealed class LocalStorageTests : IDisposable
 
     [Fact]
     [Trait("Category", "Long")]
-    public async Task The_data_of_another_program_tells_how_to_start_empty()
+    public async Task The_data_of_another_cluster_tells_how_to_start_empty()
     {
         await (await TestSilo.StartAsync(1, options => options.JournalDirectory = _directory.FullName)).DisposeAsync();
 
         var refusal = await Assert.ThrowsAnyAsync<JournalException>(() =>
-            TestSilo.StartAsync(1, options =>
-                (options.JournalDirectory, options.Service) = (_directory.FullName, "KeyValueStore")
-            )
+            TestSilo.StartAsync(1, options => (options.JournalDirectory, options.LedgerMiB) = (_directory.FullName, 16))
         );
 
         Assert.Contains($"To start empty, move {_directory.FullName} away", refusal.Message, StringComparison.Ordinal);
