@@ -13,7 +13,7 @@ namespace OrleansPbft.Simulator.Tests;
 internal static class NewSeeds
 {
     // A sweep that covered too little continues, up to this many times its length.
-    private const int MaxLonger = 5;
+    private const int MaxLonger = 15;
 
     public static ulong First { get; } = ReadFirst();
 
