@@ -13,15 +13,14 @@ internal static partial class SecretFile
 {
     private const UnixFileMode Owner = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute;
     private const UnixFileMode Special = UnixFileMode.SetUser | UnixFileMode.SetGroup | UnixFileMode.StickyBit;
-    private const int MaxBytes = 16 << 10;
     private const int EmptyPath = 0x1000; // AT_EMPTY_PATH
     private const uint UserField = 0x8; // STATX_UID
 
-    /// <exception cref="CryptographicException">The file is not private, or too long.</exception>
+    /// <exception cref="CryptographicException">The file is not private, too long, or not text.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
     public static string ReadText(string path)
     {
-        using var stream = FileSharing.Retry(() => File.OpenRead(path));
+        using var stream = InputFile.Open(path);
         if (!IsPrivate(stream.SafeFileHandle))
         {
             throw new CryptographicException(
@@ -34,10 +33,14 @@ internal static partial class SecretFile
             );
         }
 
-        if (stream.CanSeek && stream.Length > MaxBytes)
-            throw new CryptographicException($"The file {path} is too long for a key or a token.");
-        using var reader = new StreamReader(stream);
-        return reader.ReadToEnd();
+        try
+        {
+            return InputFile.ReadText(stream, path, TextKind.Key);
+        }
+        catch (InvalidDataException wrong)
+        {
+            throw new CryptographicException(wrong.Message, wrong);
+        }
     }
 
     private static bool IsPrivate(SafeFileHandle file) =>

@@ -30,7 +30,6 @@ internal sealed class ClusterFile
 
     private const int Version = 5;
     private const int Rc3Version = 4;
-    private const int MaxFileBytes = 256 << 20;
 
     // The configurations of old epochs are rarely needed, so they are built on demand.
     private readonly ImmutableList<Lazy<ClusterConfiguration>> _configurations;
@@ -214,7 +213,10 @@ internal sealed class ClusterFile
     /// <inheritdoc cref="Load" path="/exception"/>
     public static ClusterFile LoadOwn(string path) => Read(path, json =>
         {
-            if (File.Exists(MarkOf(path)) && File.ReadAllText(MarkOf(path)) == ComputeMark(path, json))
+            if (
+                File.Exists(MarkOf(path))
+                && Encoding.ASCII.GetString(InputFile.ReadOwnBytes(MarkOf(path))) == ComputeMark(path, json)
+            )
                 return ParseVerified(json);
             var file = Parse(json);
             file.MarkVerified(path, json);
@@ -276,11 +278,10 @@ internal sealed class ClusterFile
 
     private static T Read<T>(string path, Func<string, T> parse)
     {
-        if (new FileInfo(path) is { Exists: true, Length: > MaxFileBytes })
-            throw new InvalidDataException($"The file {path} is too long to be a cluster file.");
+        var json = InputFile.ReadText(path, TextKind.Cluster);
         try
         {
-            return parse(FileSharing.ReadText(path));
+            return parse(json);
         }
         catch (InvalidDataException wrong)
         {
@@ -340,7 +341,7 @@ internal sealed class ClusterFile
     {
         var key = Path.Combine(Path.GetDirectoryName(path)!, ConfigFolder.ClientKey);
         return File.Exists(key)
-            ? Convert.ToHexStringLower(HMACSHA256.HashData(File.ReadAllBytes(key), Encoding.UTF8.GetBytes(json)))
+            ? Convert.ToHexStringLower(HMACSHA256.HashData(InputFile.ReadOwnBytes(key), Encoding.UTF8.GetBytes(json)))
             : null;
     }
 

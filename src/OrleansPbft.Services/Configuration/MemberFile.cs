@@ -59,9 +59,10 @@ internal sealed record MemberFile(
     /// <param name="isOfSilo">True for a file of <see cref="OfSilo"/>, which has no administrator's key yet.</param>
     public static MemberFile Load(string path, bool isOfSilo = false)
     {
+        var text = InputFile.ReadText(path, TextKind.Member);
         try
         {
-            var json = JsonElement.Parse(File.ReadAllBytes(path));
+            var json = JsonElement.Parse(text);
             if (
                 json.ValueKind == JsonValueKind.Object
                 && json.TryGetProperty("version", out var given)

@@ -17,7 +17,7 @@ internal static class NextProgram
         {
             return File.Exists(path)
                 ? JsonSerializer
-                    .Deserialize(File.ReadAllBytes(path), EpochJson.Default.ConfigurationChanges)
+                    .Deserialize(InputFile.ReadText(path, TextKind.Settings), EpochJson.Default.ConfigurationChanges)
                     ?.Values.ToDictionary(static setting => setting.Key, static setting => setting.Value ?? "")
                 : null;
         }
