@@ -44,14 +44,8 @@ internal sealed class SiloProgram : IDisposable
         );
         while (await Task.WhenAny(running, Task.Delay(ProgressInterval, io.Time, CancellationToken.None)) != running)
         {
-            if (PathOf(OfflineTask.ProgressFile) is var path && File.Exists(path))
-            {
-                using var progress = new StreamReader(
-                    new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.ReadWrite)
-                );
-                if (await progress.ReadToEndAsync(CancellationToken.None) is { Length: > 0 } line)
-                    io.ShowProgress(line);
-            }
+            if (OfflineTask.ReadProgress(_directory.FullName) is { Length: > 0 } line)
+                io.ShowProgress(line);
         }
 
         var (exitCode, output, errors) = await running;

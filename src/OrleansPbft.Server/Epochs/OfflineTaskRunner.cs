@@ -30,17 +30,21 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             if (task.OnlyIdentifies)
                 return Identify();
             using var storage = new RecoveryStorage();
+            var progress = new OfflineProgress(line => OfflineTask.WriteProgress(directory, line));
             if (task.Import is not null)
-                return Import(task, directory, storage);
-            var recovery = new StateRecovery(task.Sources, storage);
+                return Import(task, directory, storage, progress);
+            var recovery = new StateRecovery(task.Sources, storage, progress);
             var file = RequireServices(recovery.Cluster);
             var program = services.ProgramOf(services.CreateApplication(ClusterOf(file)));
             var settings = program.Identify().ToSettings();
             // The journals have the outcomes of all calls, so this need not be the build that the cluster ran.
             var state = recovery.Run(configuration => services.Create(ClusterOf(file.UpTo(configuration.Epoch))));
-            if (!task.IsRecovery && program.Preview(state) is var (losses, removals, work))
+            if (
+                !task.IsRecovery
+                && program.Preview(progress.Watch("checking the state", state)) is var (losses, removals, work)
+            )
                 return new(settings, work, [.. losses, .. FindRefusals(file, state)]) { Removals = removals };
-            BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
+            SaveState(directory, file, state, progress);
             return new(settings, [.. recovery.Report], [])
             {
                 LostRequests = OutgoingWork.FindLost(recovery.FindLeftOut(state)),
@@ -59,7 +63,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         return new(services.ProgramOf(selected).Identify().ToSettings(), [], []);
     }
 
-    private OfflineResult Import(OfflineTask task, string directory, RecoveryStorage storage)
+    private OfflineResult Import(OfflineTask task, string directory, RecoveryStorage storage, OfflineProgress progress)
     {
         var draft = RequireServices(
             ClusterFile.Load(Path.Combine(directory, ConfigFolder.Cluster), allowsUnsigned: true)
@@ -71,14 +75,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
             ReplicatedState.DefaultCacheBytes,
             services.Create(ClusterOf(draft))
         );
-        var progress = Path.Combine(directory, OfflineTask.ProgressFile);
-        var import = new StateImport(empty, provider, share =>
-        {
-            using var line = new StreamWriter(
-                new FileStream(progress, FileMode.Create, FileAccess.Write, FileShare.ReadWrite)
-            );
-            line.Write($"[{new string('#', (int)(share * 30)), -30}] {(int)(share * 100)} %");
-        })
+        var import = new StateImport(empty, provider, share => progress.Show("importing the lines", share, total: 1))
         {
             DefaultDomain = task.DefaultDomain,
             AllowsRemovals = task.AllowsRemovals,
@@ -98,7 +95,7 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
                 ])
             )
         );
-        BackupFile.Save(Path.Combine(directory, OfflineTask.StateFile), file, state);
+        SaveState(directory, file, state, progress);
         file.Save(Path.Combine(directory, ConfigFolder.Cluster));
         return new([], report, []) { EarlierKeys = import.EarlierKeys };
     }
@@ -118,6 +115,13 @@ internal sealed class OfflineTaskRunner(AddedServices services, IServiceProvider
         ).Restore(state)
             ? []
             : [ApplicationProgram.CannotRestore];
+
+    private static void SaveState(string directory, ClusterFile file, StateSnapshot state, OfflineProgress progress) =>
+        BackupFile.Save(
+            Path.Combine(directory, OfflineTask.StateFile),
+            file,
+            progress.Watch("saving the state", state)
+        );
 
     private static EpochContext ClusterOf(ClusterFile file) =>
         EpochContext.CreateMember(file, member: "", file.Current.Options, votingKey: null, "It works offline.");

@@ -79,6 +79,9 @@ internal sealed class BackupFile : IDisposable
     /// </summary>
     public string[] Signers { get; }
 
+    /// <summary>If set, shows how much of the file <see cref="State"/> has read.</summary>
+    public OfflineProgress? Progress { get; set; }
+
     /// <summary>Reads and verifies the state's rows.</summary>
     public StateReader State { get; }
 
@@ -185,7 +188,11 @@ internal sealed class BackupFile : IDisposable
     private IEnumerable<Chunk> ReadChunks()
     {
         while (ReadFrame() is { Length: > 0 } frame)
+        {
+            Progress?.Show("reading the state", _stream.Position, _stream.Length);
             yield return ChunkOf(frame);
+        }
+
         if (_stream.Position < _stream.Length)
             throw new InvalidDataException("The backup file has trailing bytes.");
     }

@@ -1,6 +1,9 @@
+using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Json.Serialization;
+using Microsoft.Win32.SafeHandles;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
@@ -21,8 +24,7 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
     /// <summary>The recovered state, in the format of a backup.</summary>
     public const string StateFile = "state.pbft";
 
-    /// <summary>The file with one line of text that describes the task's progress.</summary>
-    public const string ProgressFile = "progress";
+    private const string ProgressFile = "progress";
 
     /// <summary>
     /// If the task imports exported data into a new cluster, the path of the JSON Lines file with that data. The task's
@@ -47,15 +49,33 @@ internal sealed record OfflineTask(RecoverySources Sources, bool IsRecovery)
 
     public static OfflineTask Load(string directory) =>
         JsonSerializer.Deserialize(
-            File.ReadAllBytes(Path.Combine(directory, "task.json")),
+            InputFile.ReadOwnBytes(Path.Combine(directory, "task.json")),
             OfflineJson.Default.OfflineTask
         )!;
+
+    /// <summary>Publishes a line of <see cref="OfflineProgress"/> to the console, which polls it.</summary>
+    public static void WriteProgress(string directory, string line)
+    {
+        using var file = OpenProgress(directory, FileMode.Create);
+        RandomAccess.Write(file, Encoding.UTF8.GetBytes(line), fileOffset: 0);
+    }
+
+    /// <summary>Reads the newest line of progress; empty before the first line, and while a line is being replaced.</summary>
+    public static string ReadProgress(string directory)
+    {
+        using var file = OpenProgress(directory, FileMode.OpenOrCreate);
+        Span<byte> line = stackalloc byte[256];
+        return Encoding.UTF8.GetString(line[..RandomAccess.Read(file, line, fileOffset: 0)]);
+    }
 
     public void Save(string directory) =>
         File.WriteAllBytes(
             Path.Combine(directory, "task.json"),
             JsonSerializer.SerializeToUtf8Bytes(this, OfflineJson.Default.OfflineTask)
         );
+
+    private static SafeFileHandle OpenProgress(string directory, FileMode mode) =>
+        File.OpenHandle(Path.Combine(directory, ProgressFile), mode, FileAccess.ReadWrite, FileShare.ReadWrite);
 }
 
 /// <summary>The result that the silo's executable writes for an <see cref="OfflineTask"/>.</summary>
@@ -80,7 +100,7 @@ internal sealed record OfflineResult(Dictionary<string, string> Program, string[
     {
         var path = Path.Combine(directory, "result.json");
         return File.Exists(path)
-            ? JsonSerializer.Deserialize(File.ReadAllBytes(path), OfflineJson.Default.OfflineResult)
+            ? JsonSerializer.Deserialize(InputFile.ReadOwnBytes(path), OfflineJson.Default.OfflineResult)
             : null;
     }
 

@@ -24,18 +24,20 @@ internal sealed class StateRecovery
 {
     private readonly RecoverySources _sources;
     private readonly RecoveryStorage _storage;
+    private readonly OfflineProgress? _progress;
     private readonly Dictionary<long, EpochLog> _logs = [];
     private readonly List<string> _report = [];
     private readonly Dictionary<(long Epoch, ReplicaId Replica), string> _journals = [];
     private readonly SortedDictionary<SequenceNumber, int> _unapplied = []; // how many outcomes a batch has lost
+    private (long From, long Count) _replayed; // the batches after the state from which the recovery starts
     private bool _mayHaveLostCalls;
     private bool _hasAllCalls;
 
     /// <summary>Reads all sources.</summary>
     /// <exception cref="InvalidDataException">A source is damaged, empty, or of another cluster.</exception>
-    public StateRecovery(RecoverySources sources, RecoveryStorage storage)
+    public StateRecovery(RecoverySources sources, RecoveryStorage storage, OfflineProgress? progress = null)
     {
-        (_sources, _storage) = (sources, storage);
+        (_sources, _storage, _progress) = (sources, storage, progress);
         var clusters = sources.Journals.Select(path => Read(path, () => ReadJournal(path))).ToList();
         if (sources.Backup is { } backup)
             clusters.Add(Read(backup, () => ReadBackup(backup)));
@@ -99,6 +101,11 @@ internal sealed class StateRecovery
         }
 
         var (epoch, source, state) = FindBase();
+        var from = state?.Sequence.Value ?? 0;
+        _replayed = (
+            from,
+            Math.Min(_sources.Until ?? long.MaxValue, _logs.Values.Max(static log => log.Highest.Value)) - from
+        );
         var start = state is null ? "the empty state" : $"the saved state at {state.Sequence} of {source}";
         _report.Add($"The recovery starts from {start}, in epoch {epoch}.");
         try
@@ -184,6 +191,7 @@ internal sealed class StateRecovery
     private ClusterFile ReadBackup(string path)
     {
         using var backup = BackupFile.Open(path);
+        backup.Progress = _progress;
         var log = LogOf(backup.Cluster.Current);
         log.States.Add((path, backup.CopyTo(_storage.Create())));
         log.AddCertified(backup.Id);
@@ -192,6 +200,7 @@ internal sealed class StateRecovery
 
     private ClusterFile ReadJournal(string path)
     {
+        _progress?.Show("reading the journals", Array.IndexOf(_sources.Journals, path), _sources.Journals.Length);
         var storage = new DirectoryStorage(path);
         if (!IsJournalDirectory(storage.Name))
         {
@@ -279,7 +288,7 @@ internal sealed class StateRecovery
         {
             try
             {
-                return (epoch, source, _storage.Assemble(state));
+                return (epoch, source, _storage.Assemble(_progress?.Watch("copying the state", state) ?? state));
             }
             catch (DamagedStateException)
             {
@@ -471,6 +480,7 @@ internal sealed class StateRecovery
     {
         OnExecuting?.Invoke(state, batch);
         var (sequence, output) = (state.LastExecuted.Next, new EffectBuffer());
+        _progress?.Show("executing the batches", sequence.Value - _replayed.From, _replayed.Count);
         if (!state.Execute(sequence, batch, View.Initial, default, output))
             throw new DamagedStateException();
         if (CountUnapplied(batch, sequence, output) is > 0 and var count)

@@ -25,6 +25,7 @@ public sealed partial class StateRecoveryTests : IDisposable
     private readonly Dictionary<long, PrePrepare> _proposals = [];
     private ReplicatedState _state = new(Founded.Current.Options, Founded.Id, ServicesOf(Founded.Current));
     private ClusterFile _file = Founded;
+    private readonly List<string> _progress = [];
     private string _report = "";
     private long[]? _leftOut;
 
@@ -55,6 +56,23 @@ public sealed partial class StateRecoveryTests : IDisposable
 
         AssertReported("The recovery starts from the saved state at n4");
         AssertReported("May be lost: calls that were acknowledged after n6");
+    }
+
+    [Fact]
+    public void Each_step_shows_its_progress()
+    {
+        Run([Journal("a", Committed(5, 6))], Backup(4));
+
+        Assert.Equal("reading the journals [                    ] 0 %", _progress[0]);
+        Assert.Contains(_progress, static line => line.StartsWith("reading the state [#", StringComparison.Ordinal));
+        Assert.Equal(
+            [
+                "executing the batches [##########          ] 50 %",
+                "executing the batches [####################] 100 %",
+                "",
+            ],
+            _progress[^3..]
+        );
     }
 
     [Fact]
@@ -299,7 +317,8 @@ public sealed partial class StateRecoveryTests : IDisposable
     )
     {
         using var storage = new RecoveryStorage();
-        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), storage);
+        using var progress = new OfflineProgress(_progress.Add);
+        var recovery = new StateRecovery(new(backup, journals, skipped ?? [], until), storage, progress);
         var state = recovery.Run(services ?? ServicesOf);
         _report = string.Join('\n', recovery.Report);
         _leftOut = recovery.FindLeftOut(state)?.Select(static slot => slot.Sequence.Value).ToArray();
