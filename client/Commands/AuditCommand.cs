@@ -2,6 +2,7 @@ using System.CommandLine;
 using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -81,7 +82,11 @@ internal sealed class AuditCommand(PbftClient client, DirectoryInfo root, bool a
         // Check the copy last. Otherwise old damage would stop the audit from fetching new entries before the cluster
         // deletes them.
         if (checksCopy)
-            folder.CheckAll(cancelled);
+        {
+            using var progress = new OfflineProgress(io.ShowProgress);
+            folder.CheckAll(progress, cancelled);
+        }
+
         if (folder.Pinned is not { } pinned)
             return CommandOutput.Done(["The ledger is empty."], new { size = 0 });
         var (epoch, replicas) = pinned.Verify(folder.Cluster);

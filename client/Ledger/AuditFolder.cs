@@ -1,9 +1,12 @@
 using System.Buffers;
 using System.Globalization;
 using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
+using OrleansPbft.Storage;
 
 namespace OrleansPbft.ClientConsole.Ledger;
 
@@ -174,17 +177,19 @@ internal sealed class AuditFolder : MerkleLog
     }
 
     /// <summary>
-    /// Archives the body of an entry, as a file that only its owner can read and that may be deleted at any time.
+    /// Adds bodies to a <em>page</em>: the private file with the bodies of one tile's entries. Several threads may save
+    /// different pages.
     /// </summary>
-    public void SaveBody(long index, ReadOnlySpan<byte> body)
+    /// <param name="bodies">By the entry's index. An empty body leaves the archived body of that entry as it is.</param>
+    public void SaveBodies(long page, IEnumerable<(long Index, ReadOnlyMemory<byte> Body)> bodies)
     {
-        var path = BodyPathOf(index);
+        var (path, archived) = (PagePathOf(page), ReadPage(page));
+        foreach (var (index, body) in bodies.Where(static entry => !entry.Body.IsEmpty))
+            archived[index] = body;
+        if (archived.Count == 0)
+            return;
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        File.Delete(path); // an interrupted audit may have left a partial file
-        using var file = PrivateFiles.Create(path);
-        file.Write(body);
-        file.Flush();
-        FileSync.Flush(file.SafeFileHandle, path);
+        FileSync.Replace(path, file => JsonSerializer.Serialize(file, archived, AuditJson.Default.Page));
     }
 
     /// <summary>Reads the index of the first entry whose body the audit has not yet tried to archive.</summary>
@@ -205,7 +210,7 @@ internal sealed class AuditFolder : MerkleLog
     /// its hash in the parent tile.
     /// </remarks>
     /// <exception cref="IOException">Something is damaged or missing.</exception>
-    public void CheckAll(CancellationToken cancelled)
+    public void CheckAll(OfflineProgress progress, CancellationToken cancelled)
     {
         for (var level = Levels - 2; level >= 0; level--)
         {
@@ -218,13 +223,18 @@ internal sealed class AuditFolder : MerkleLog
             }
         }
 
-        var archived = ReadArchivedCount(); // an interrupted audit may have left a partial body beyond this count
-        for (var index = _first; index < Size; index++)
+        var archived = ReadArchivedCount(); // an interrupted audit of 1.0.0-rc.4 may have left partial bodies beyond
+        for (var first = _first; first < Size; first += TileWidth)
         {
             cancelled.ThrowIfCancellationRequested();
-            var leaf = ReadLeaf(index);
-            if (index < archived)
-                ReadBody(index, leaf);
+            progress.Show("checking the copy", first - _first, Size - _first);
+            var page = ReadPage(first / TileWidth);
+            for (var index = first; index < Math.Min(Size, first + TileWidth); index++)
+            {
+                var leaf = ReadLeaf(index);
+                if (index < archived)
+                    ReadBody(page, index, leaf);
+            }
         }
     }
 
@@ -240,7 +250,7 @@ internal sealed class AuditFolder : MerkleLog
                 $"{_root} does not contain the entry {index}. It ends with entry {Size - 1}, and begins where its audit began."
             );
         var receipt = Prove(index);
-        return receipt.WithBody(ReadBody(index, receipt.Leaf));
+        return receipt.WithBody(ReadBody(ReadPage(index / TileWidth), index, receipt.Leaf));
     }
 
     /// <summary>
@@ -293,7 +303,7 @@ internal sealed class AuditFolder : MerkleLog
     /// <summary>Reads a non-negative number from a file; null if the file is missing or malformed.</summary>
     private static long? ReadNumber(string path) =>
         File.Exists(path)
-        && long.TryParse(File.ReadAllText(path), CultureInfo.InvariantCulture, out var number)
+        && long.TryParse(InputFile.ReadOwnBytes(path), CultureInfo.InvariantCulture, out var number)
         && number >= 0
             ? number
             : null;
@@ -350,18 +360,37 @@ internal sealed class AuditFolder : MerkleLog
     /// Reads an entry's archived body, and checks it against the hash in the entry's leaf. Empty if the body is not
     /// archived.
     /// </summary>
-    private byte[] ReadBody(long index, in LedgerLeaf leaf)
+    private ReadOnlyMemory<byte> ReadBody(Dictionary<long, ReadOnlyMemory<byte>> page, long index, in LedgerLeaf leaf)
     {
-        var path = BodyPathOf(index);
+        if (page.TryGetValue(index, out var body))
+            return Digest.Of(body.Span) == leaf.Body ? body : throw WrongBody(PagePathOf(index / TileWidth), index);
+        var path = Path.Combine(_root, Bodies, PathOfNumber(index)); // 1.0.0-rc.4 writes a file for each body
         if (!File.Exists(path))
-            return [];
-        var body = File.ReadAllBytes(path);
-        return Digest.Of(body) == leaf.Body
-            ? body
-            : throw Damaged(_root, $"{path} is not the call of entry {index}.", ", or delete that file");
+            return default;
+        body = InputFile.ReadOwnBytes(path);
+        return Digest.Of(body.Span) == leaf.Body ? body : throw WrongBody(path, index);
     }
 
-    private string BodyPathOf(long index) => Path.Combine(_root, Bodies, PathOfNumber(index));
+    private IOException WrongBody(string path, long index) =>
+        Damaged(_root, $"{path} does not have the call of entry {index}.", ", or delete that file");
+
+    private Dictionary<long, ReadOnlyMemory<byte>> ReadPage(long page)
+    {
+        var path = PagePathOf(page);
+        try
+        {
+            using var file = File.Exists(path) ? InputFile.Open(path) : null;
+            return file is null
+                ? []
+                : JsonSerializer.Deserialize(file, AuditJson.Default.Page) ?? throw new JsonException();
+        }
+        catch (JsonException)
+        {
+            throw Damaged(_root, $"{path} is malformed.", ", or delete that file");
+        }
+    }
+
+    private string PagePathOf(long page) => Path.Combine(_root, Bodies, $"{PathOfNumber(page)}.json");
 
     private string PathOf(string level, long number, long size)
     {
@@ -386,7 +415,7 @@ internal sealed class AuditFolder : MerkleLog
             return bytes;
         var size = Pinned?.Note.Size ?? 0;
         var (path, width) = (PathOf(level, number, size), WidthOf(level, number, size));
-        bytes = width > 0 && File.Exists(path) ? File.ReadAllBytes(path) : [];
+        bytes = width > 0 && File.Exists(path) ? InputFile.ReadOwnBytes(path) : [];
         if (bytes.Length != width * (level == Entries ? LedgerLeaf.BundledBytes : Digest.Bytes))
             throw Damaged(_root, $"{path} is missing, or has the wrong length.");
         if (_cached.Count == MaxCachedTiles)
@@ -394,3 +423,6 @@ internal sealed class AuditFolder : MerkleLog
         return _cached[(level, number)] = bytes;
     }
 }
+
+[JsonSerializable(typeof(Dictionary<long, ReadOnlyMemory<byte>>), TypeInfoPropertyName = "Page")]
+internal sealed partial class AuditJson : JsonSerializerContext;

@@ -19,6 +19,11 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     /// <summary>How many entries are verified and saved at a time.</summary>
     private const int Step = 65_536;
 
+    // A busy cluster answers each read slowly, so an audit keeps up only with many reads in flight. A read of leaves
+    // fills one reply of the default size.
+    private const int LeavesInRead = 7 * MerkleLog.TileWidth;
+    private const int ConcurrentPages = 8;
+
     private readonly LedgerClient _ledger = new(client);
 
     /// <summary>
@@ -88,21 +93,25 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
     /// </summary>
     public async Task ArchiveBodiesAsync(CancellationToken cancelled)
     {
+        const int Width = MerkleLog.TileWidth;
+        var options = new ParallelOptions { MaxDegreeOfParallelism = ConcurrentPages, CancellationToken = cancelled };
         for (var next = folder.ReadArchivedCount(); next < folder.Size; folder.SaveArchivedCount(next))
         {
-            io.ShowProgress($"the body of entry {next:N0} of {folder.Size:N0} ...");
-            var indexes = new long[Math.Min(MerkleLog.TileWidth, folder.Size - next)];
-            for (var i = 0; i < indexes.Length; i++)
-                indexes[i] = next + i;
+            var end = Math.Min(folder.Size, (next / Width * Width) + Step);
             try
             {
-                foreach (var (index, (_, body)) in indexes.Zip(await _ledger.ReadEntriesAsync(indexes, cancelled)))
+                await Parallel.ForAsync(next / Width, (end + Width - 1) / Width, options, async (page, token) =>
                 {
-                    if (!body.IsEmpty)
-                        folder.SaveBody(index, body.Span);
-                }
-
-                next += indexes.Length;
+                    var from = Math.Max(next, page * Width);
+                    var indexes = Enumerable.Sequence(from, Math.Min(end, (page + 1) * Width) - 1, 1);
+                    var reads = indexes
+                        .Chunk(LedgerClient.EntriesInRead)
+                        .Select(part => _ledger.ReadEntriesAsync(part, token));
+                    var entries = (await Task.WhenAll(reads)).SelectMany(static part => part);
+                    folder.SaveBodies(page, indexes.Zip(entries, static (index, entry) => (index, entry.Body)));
+                    io.ShowProgress($"the body of entry {from:N0} of {folder.Size:N0} ...");
+                });
+                next = end;
             }
             catch (PbftOperationException)
             {
@@ -110,7 +119,7 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
                 if (first <= next)
                     throw;
                 await io.Errors.WriteLineAsync(
-                    $"The entries {next} to {first - 1} are no longer retained, so their calls are not archived.",
+                    $"The entries {next} to {first - 1} are no longer retained. Those of their calls that are not archived yet stay missing.",
                     CancellationToken.None
                 );
                 next = first;
@@ -144,29 +153,31 @@ internal sealed class Auditor(IPbftClient client, AuditFolder folder, ConsoleIo 
 
     private async Task ExtendAsync(long count, CancellationToken cancelled)
     {
-        var (from, to) = (folder.Size, Math.Min(count, folder.Size + Step));
-        io.ShowProgress($"entry {from:N0} of {count:N0} ...");
-        var leaves = await _ledger.ReadTilesAsync(
-            new(Level: null, from * LedgerLeaf.BundledBytes, (int)(to - from) * LedgerLeaf.BundledBytes),
-            cancelled
+        var (start, end) = (folder.Size, Math.Min(count, folder.Size + Step));
+        io.ShowProgress($"entry {start:N0} of {count:N0} ...");
+        var parts = await Task.WhenAll(
+            from first in Enumerable.Sequence(start, end - 1, LeavesInRead)
+            let bytes = (int)Math.Min(LeavesInRead, end - first) * LedgerLeaf.BundledBytes
+            select _ledger.ReadTilesAsync(new(Level: null, first * LedgerLeaf.BundledBytes, bytes), cancelled)
         );
-        var signed = (await client.GetReceiptAsync(to - 1, cancelled)).Checkpoint;
+        var signed = (await client.GetReceiptAsync(end - 1, cancelled)).Checkpoint;
         folder.RequireNoOlderEpoch(signed);
-        folder.Append(leaves.Span);
-        if (folder.GetRoot(to) == signed.Note.Root)
+        foreach (var leaves in parts)
+            folder.Append(leaves.Span);
+        if (folder.GetRoot(end) == signed.Note.Root)
         {
             folder.Save(signed);
             return;
         }
 
-        var problem = $"The entries {from} to {to - 1} do not lead to the root that the cluster has signed for them.";
+        var problem = $"The entries {start} to {end - 1} do not lead to the root that the cluster has signed for them.";
         try
         {
             await CompareAsync(cancelled);
         }
         catch (PbftException refusal)
         {
-            problem += $" It does not sign the {from} entries before them again. {refusal.Message}";
+            problem += $" It does not sign the {start} entries before them again. {refusal.Message}";
         }
 
         throw new AuditFailedException(problem);

@@ -26,7 +26,7 @@ public sealed class LedgerClient
     internal const string NoLedger =
         "This cluster keeps no ledger, so it issues no receipts. Set the option LedgerMiB when you create a cluster (see 'pbft docs receipts').";
 
-    private const int EntriesInRead = 64;
+    internal const int EntriesInRead = 64;
 
     private readonly IPbftClient _client;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Security.Cryptography;
+using System.Text.Json;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
@@ -68,6 +69,76 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             hashes.Length > 1 && 1 << int.Log2(hashes.Length - 1) is var half
                 ? Hash([1, .. RootOf(hashes[..half]), .. RootOf(hashes[half..])])
                 : hashes[0];
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task Bodies_are_archived_in_one_file_for_each_page_which_later_audits_extend()
+    {
+        var first = await silo.PutAsync("deed", "alice");
+        await AuditAsync(silo, "--bodies");
+        var second = await silo.PutAsync("deed", "bob");
+        var last = await silo.FillAsync(2500);
+
+        var size = await AuditAsync(silo, "--bodies");
+
+        var pages = Enumerable.Range(0, (int)(size + 255) / 256).Select(PageOf).ToArray();
+        var files = Directory.GetFiles(Path.Combine(_folder, "bodies"), "*", SearchOption.AllDirectories);
+        Assert.Equal([.. pages, Path.Combine(_folder, "bodies", "count")], files.Order(StringComparer.Ordinal));
+        Assert.Equal(size, pages.Sum(static page => ReadPage(page).Count));
+        Assert.Equal("put \"deed\" = \"alice\"", (await ProveFromFolderAsync(silo, first)).Call!.OperationText);
+        Assert.Equal("put \"deed\" = \"bob\"", (await ProveFromFolderAsync(silo, second)).Call!.OperationText);
+        Assert.NotNull((await ProveFromFolderAsync(silo, last)).Call);
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_body_can_be_deleted_from_its_page_and_a_changed_body_is_found()
+    {
+        var index = await silo.PutAsync("deed", "alice");
+        await AuditAsync(silo, "--bodies");
+        var path = PageOf((int)index / 256);
+        var page = ReadPage(path);
+
+        page[index][^1] ^= 1;
+        await File.WriteAllTextAsync(path, JsonSerializer.Serialize(page), Cancelled);
+        await silo.RunAsync("ledger", "audit", _folder).Fails($"does not have the call of entry {index}.");
+
+        page.Remove(index);
+        await File.WriteAllTextAsync(path, JsonSerializer.Serialize(page), Cancelled);
+        await silo.PutAsync("deed", "bob");
+        await AuditAsync(silo, "--bodies");
+        Assert.Null((await ProveFromFolderAsync(silo, index)).Call);
+    }
+
+    /// <summary>1.0.0-rc.4 wrote such folders.</summary>
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_folder_with_a_file_for_each_body_is_read_checked_and_extended()
+    {
+        var old = await silo.PutAsync("deed", "alice");
+        await AuditAsync(silo, "--bodies");
+        foreach (var page in Directory.GetFiles(Path.Combine(_folder, "bodies"), "*.json"))
+        {
+            foreach (var (index, body) in ReadPage(page))
+            {
+                Directory.CreateDirectory(Path.GetDirectoryName(FileOf(index))!);
+                await File.WriteAllBytesAsync(FileOf(index), body, Cancelled);
+            }
+
+            File.Delete(page);
+        }
+
+        var added = await silo.PutAsync("deed", "bob");
+        await AuditAsync(silo, "--bodies");
+
+        Assert.Equal("put \"deed\" = \"alice\"", (await ProveFromFolderAsync(silo, old)).Call!.OperationText);
+        Assert.Equal("put \"deed\" = \"bob\"", (await ProveFromFolderAsync(silo, added)).Call!.OperationText);
+        await File.WriteAllTextAsync(FileOf(old), "another call", Cancelled);
+        await silo.RunAsync("ledger", "audit", _folder).Fails($"does not have the call of entry {old}.");
+
+        string FileOf(long index) =>
+            Path.Combine(_folder, "bodies", index < 1000 ? "" : $"x{index / 1000:000}", $"{index % 1000:000}");
     }
 
     [Fact]
@@ -162,7 +233,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
             ($"tile/0/{tile:000}", (place ^ 1) * 32, true),
             ("first", 0, true),
             ("checkpoint", 0, true),
-            ($"bodies/{(index < 1000 ? "" : $"x{index / 1000:000}/")}{index % 1000:000}", 0, false),
+            ($"bodies/{tile:000}.json", 0, false),
         ];
 
         foreach (var (name, at, isNeededToVerify) in parts)
@@ -303,6 +374,11 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
         Assert.Contains($"does not sign the {size} entries before them", failure.Message, StringComparison.Ordinal);
     }
+
+    private static Dictionary<long, byte[]> ReadPage(string path) =>
+        JsonSerializer.Deserialize<Dictionary<long, byte[]>>(File.ReadAllBytes(path))!;
+
+    private string PageOf(int number) => Path.Combine(_folder, "bodies", $"{number:000}.json");
 
     private long PinnedSize() =>
         File.Exists(Checkpoint)
