@@ -31,8 +31,14 @@ export function toJson(root: unknown): string {
       throw new RangeError(`'${name}' is ${value}, which may have lost digits. Pass a bigint or a string.`);
     if (hasLoneSurrogate(name) || (typeof value === 'string' && hasLoneSurrogate(value)))
       throw new RangeError(`'${name}' has a lone surrogate, which grains cannot read. Cut strings between characters.`);
-    if (value instanceof Map || value instanceof Set || value instanceof Promise)
-      throw new TypeError(`'${name}' is a ${value[Symbol.toStringTag]}. Pass a plain value, object or array.`);
+    // An invalid Date, like the invalid times of libraries, gives null.
+    if ((value === null || value === undefined) && value !== original)
+      throw new RangeError(`'${name}' is an invalid date, or another object whose toJSON gives no value.`);
+    // A member that is undefined is left out, as an optional argument is. In an array it would become null.
+    const kind = Object.prototype.toString.call(value).slice('[object '.length, -1);
+    const isCarried = value === Object(value) ? kind === 'Object' || kind === 'Array' : kind !== 'Symbol';
+    if (!isCarried || (value === undefined && Array.isArray(this)))
+      throw new TypeError(`'${name}' is of the type ${kind}, which JSON lacks. Pass a plain value, object or array.`);
     return value;
   });
 }

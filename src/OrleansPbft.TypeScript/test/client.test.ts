@@ -86,6 +86,23 @@ test('arguments keep their digits and bytes', async () => {
   assert.deepEqual(argumentsOf(token), ['9223372036854775807', 0.1, 'NaN', 'Af8=', '1970-01-01T00:00:00.000Z']);
 });
 
+test('a value that JSON cannot carry is never signed', async () => {
+  for (const due of [new Date('soon'), { toJSON: () => undefined }])
+    await assert.rejects(account.sign('Plan', { due }), /'due' is an invalid date/);
+  const collections = [new Set(), new Map(), new WeakMap(), new ArrayBuffer(1), Int32Array.of(1), [1].values()];
+  for (const tag of [...collections, () => 1, Symbol('a'), /a/, new Error('a'), new Blob([]), Promise.resolve(1)])
+    await assert.rejects(account.sign('Tag', { tag }), /'tag' is of the type .*, which JSON lacks/);
+  await assert.rejects(account.sign('Tag', { tags: ['a', undefined] }), /'1' is of the type Undefined/);
+});
+
+test('an instance of a class is signed with its fields, and an undefined member is left out', async () => {
+  const person = new (class {
+    mail = null;
+    phone = undefined;
+  })();
+  assert.deepEqual(argumentsOf(await account.sign('Save', { person })), { person: { mail: null } });
+});
+
 test('arguments are signed as they were at the call', async () => {
   const args = { cents: 1 };
   const token = (await accountWith('')).sign('Withdraw', args);
@@ -137,7 +154,6 @@ test("the relay's id is checked, kept, and fetched again after an unknown outcom
 
 test('wrong input gets an error that says what to do', async () => {
   await assert.rejects(account.call('Withdraw', { cents: 2 ** 53 }), /'cents' .* Pass a bigint/);
-  await assert.rejects(account.call('Tag', { tags: new Set() }), /'tags' is a Set/);
   await assert.rejects(account.call('Note', { text: '🎁'.slice(1) }), /'text' has a lone surrogate/);
   await assert.rejects(account.call('Note', { text: 'a'.repeat(100_000) }), /Send less/);
   await assert.rejects(account.call('Close', {}, { id: '' }), /1 to 200 characters/);
