@@ -23,14 +23,14 @@ internal abstract class FormattedCodec<T>(string format, string example) : Scala
 
     public sealed override T ReadValue(ref ValueDecoder decoder) =>
         decoder.Next == MessagePackType.String
-            ? ParseUtf8(decoder.ReadUtf8(), decoder.Reader.IsExact)
+            ? Read(decoder.ReadUtf8(), decoder.Reader, isJson: decoder.Use == ValueUse.Json)
             : throw Mismatch();
 
     public sealed override string Format(T value) =>
         Encoding.ASCII.GetString(Print(value, stackalloc byte[StoredForm.MaxScalarBytes]));
 
     public sealed override T Parse(ValueReader reader, string text) =>
-        ParseUtf8(Encoding.UTF8.GetBytes(text), reader.IsExact);
+        Read(Encoding.UTF8.GetBytes(text), reader, isJson: false);
 
     /// <summary>Removes the trailing zeros of the fraction from a date and time in the format "O".</summary>
     protected static Span<byte> TrimFraction(Span<byte> time)
@@ -46,6 +46,9 @@ internal abstract class FormattedCodec<T>(string format, string example) : Scala
         value.TryFormat(room, out var length, format, CultureInfo.InvariantCulture);
         return room[..length];
     }
+
+    /// <summary>False for a spelling whose meaning System.Text.Json would guess.</summary>
+    protected virtual bool IsUnambiguous(ReadOnlySpan<byte> text) => true;
 
     protected virtual T ParseUtf8(ReadOnlySpan<byte> text, bool isExact)
     {
@@ -68,6 +71,14 @@ internal abstract class FormattedCodec<T>(string format, string example) : Scala
         return isExact && IsFinerThanTicks(text) ? throw Changed() : value;
     }
 
+    private T Read(ReadOnlySpan<byte> text, ValueReader reader, bool isJson)
+    {
+        // People write queries, arguments and imports. A stored value stays readable, however it is spelt.
+        var isInput = isJson || reader.RequiresNames || reader.Missing is not null;
+        Require(!isInput || IsUnambiguous(text));
+        return ParseUtf8(text, reader.IsExact);
+    }
+
     /// <summary>True if a time has more significant decimals than the seven that .NET keeps.</summary>
     private static bool IsFinerThanTicks(ReadOnlySpan<byte> text)
     {
@@ -82,7 +93,11 @@ internal abstract class FormattedCodec<T>(string format, string example) : Scala
 
 internal sealed class GuidCodec() : FormattedCodec<Guid>("D", "0f8fad5b-d9cb-469f-a165-70867728950e");
 
-internal sealed class TimeSpanCodec() : FormattedCodec<TimeSpan>("c", "00:00:20 or, with days, 2.12:00:00");
+internal sealed class TimeSpanCodec() : FormattedCodec<TimeSpan>("c", "00:00:20 or, with days, 2.12:00:00")
+{
+    protected override bool IsUnambiguous(ReadOnlySpan<byte> text) =>
+        Duration.TryParse(Encoding.UTF8.GetString(text), out _);
+}
 
 internal sealed class DateOnlyCodec() : FormattedCodec<DateOnly>("O", "2030-01-02");
 

@@ -11,9 +11,11 @@ namespace OrleansPbft.ReplicatedGrains;
 internal readonly record struct KeyBounds(string From, string? To, bool IsDescending)
 {
     private const int LastRune = 0x10FFFF;
+    private const string EmptyKeyCursor = "0"; // an empty cursor means none, and no Base64 has one character
 
     /// <summary>Makes the cursor for <see cref="After"/> from the last key that a reader has got.</summary>
-    public static string CursorOf(string key) => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key));
+    public static string CursorOf(string key) =>
+        key is "" ? EmptyKeyCursor : Base64Url.EncodeToString(Encoding.UTF8.GetBytes(key));
 
     public KeyBounds AtLeast(string key) => Compare(key, From) > 0 ? this with { From = key } : this;
 
@@ -33,17 +35,18 @@ internal readonly record struct KeyBounds(string From, string? To, bool IsDescen
     }
 
     /// <summary>Continues after a page. That only narrows the range, so a forged cursor reaches no other key.</summary>
-    /// <param name="cursor">Null for the first page.</param>
+    /// <param name="cursor">Null or empty for the first page.</param>
     /// <exception cref="OperationRejectedException">The cursor is malformed.</exception>
     public KeyBounds After(string? cursor)
     {
-        if (cursor is null)
+        if (string.IsNullOrEmpty(cursor))
             return this;
 
         GrainMeter.ChargeEncoded(cursor.Length);
         var bytes = new byte[Base64Url.GetMaxDecodedLength(cursor.Length)];
         if (
-            Base64Url.DecodeFromChars(cursor, bytes, out _, out var length) != OperationStatus.Done
+            Base64Url.DecodeFromChars(cursor is EmptyKeyCursor ? "" : cursor, bytes, out _, out var length)
+                != OperationStatus.Done
             || !Utf8.IsValid(bytes.AsSpan(0, length))
         )
             throw new OperationRejectedException(

@@ -154,6 +154,31 @@ public sealed class StoredFormTests
         }
     }
 
+    [Theory]
+    [InlineData("30", 30 * 24 * 60)]
+    [InlineData("01:30", 90)]
+    public void A_duration_without_its_units_is_refused_as_input_and_stays_readable_if_it_is_stored(
+        string text,
+        int minutes
+    )
+    {
+        var (codec, json) = (Codecs.Of<TimeSpan>(), Encoding.UTF8.GetBytes($"\"{text}\""));
+        var stored = StoredForm.FromJson(json);
+        var ofImport = Reader with { Missing = new() };
+
+        Assert.Contains(
+            "00:00:20",
+            Assert
+                .Throws<OperationRejectedException>(() =>
+                    Reader.ReadAll(codec, System.Text.Json.JsonElement.Parse(json), "It")
+                )
+                .Message,
+            StringComparison.Ordinal
+        );
+        Assert.Throws<OperationRejectedException>(() => ofImport.ReadStored(codec, stored, ValueUse.State, "It"));
+        Assert.Equal(TimeSpan.FromMinutes(minutes), Reader.ReadStored(codec, stored, ValueUse.State, "It"));
+    }
+
     [Fact]
     public void A_value_that_is_nested_too_deeply_is_neither_written_nor_read()
     {

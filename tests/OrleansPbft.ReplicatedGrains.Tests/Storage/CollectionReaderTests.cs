@@ -55,6 +55,32 @@ public sealed class CollectionReaderTests
         }
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_empty_cursor_gives_the_first_page_and_no_page_ends_with_one(bool isDescending)
+    {
+        await Own.Fill(Names);
+        var range = CoinBox.Turn(ValueRange.All, isDescending);
+        List<string> names = [];
+
+        for (var after = ""; after is not null && names.Count <= Names.Length; )
+        {
+            var page = await _grains.ReadEntriesAsync<ICoinBox, string>(
+                Owner,
+                new("names"),
+                range,
+                after,
+                1,
+                Cancelled
+            );
+            names.AddRange(page.Entries);
+            after = page.Next;
+        }
+
+        Assert.Equal(isDescending ? Enumerable.Reverse(Names) : Names, names);
+    }
+
     [Fact]
     public async Task A_queue_is_read_from_either_end_without_its_removed_entries()
     {
