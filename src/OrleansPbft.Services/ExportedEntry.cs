@@ -14,14 +14,24 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
     public const string GrainsTable = "ReplicatedGrains/5";
 
+    // A line has exactly one property of each group.
+    private static readonly string[][] Groups =
+    [
+        ["service"],
+        ["key", "keyBase64"],
+        ["json", "value", "valueBase64"],
+    ];
+    private static readonly string[] Names = [.. Groups.SelectMany(static group => group), "version"];
+
     /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)
     {
         try
         {
             var json = JsonElement.Parse(line, new() { AllowDuplicateProperties = false });
+            RequireProperties(json);
             var key = ReadBytes(json, "key");
-            var service = json.GetProperty("service").GetString() ?? "";
+            var service = json.GetProperty("service").GetString()!;
             var value = json.TryGetProperty("json", out var raw)
                 ? JsonSerializer.SerializeToUtf8Bytes(raw)
                 : ReadBytes(json, "value");
@@ -29,36 +39,16 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
                 value = StoredForm.FromExport(value);
             // A grain's value of up to ServiceState.MaxBytes is split into several rows, so it need not fit in one row.
             Row.RequireFit(key, value.Length <= ServiceState.MaxBytes ? [] : value);
+            var version = 1L;
             if (
-                json.EnumerateObject()
-                    .FirstOrDefault(static property =>
-                        property.Name
-                            is not (
-                                "service"
-                                or "key"
-                                or "keyBase64"
-                                or "version"
-                                or "json"
-                                or "value"
-                                or "valueBase64"
-                            )
-                    ) is
-                { Value.ValueKind: not JsonValueKind.Undefined } unknown
+                json.TryGetProperty("version", out var given)
+                && !(given.TryGetInt64(out version) && version is >= 0 and <= WireLimits.MaxNumber)
             )
-                throw new FormatException($"'{unknown.Name}' is none of these.");
-            var version = json.TryGetProperty("version", out var given) ? given.GetInt64() : 1;
-            ArgumentOutOfRangeException.ThrowIfNegative(version);
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(version, WireLimits.MaxNumber);
+                throw new FormatException($"'version' must be a whole number from 0 to {WireLimits.MaxNumber}.");
             return new(service, new(key, version, value));
         }
         catch (Exception problem)
-            when (problem
-                    is JsonException
-                        or KeyNotFoundException
-                        or InvalidOperationException
-                        or FormatException
-                        or ArgumentException
-            )
+            when (problem is JsonException or InvalidOperationException or FormatException or ArgumentException)
         {
             throw new InvalidDataException(
                 $"It needs a service, a key, and json or a value, and may have a version. {problem.Message}",
@@ -90,10 +80,36 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         json.WriteEndObject();
     }
 
+    private static void RequireProperties(JsonElement json)
+    {
+        if (json.ValueKind != JsonValueKind.Object)
+            throw new FormatException("Each line must be one JSON object.");
+        foreach (var property in json.EnumerateObject())
+        {
+            var name = property.Name;
+            if (!Names.Contains(name))
+                throw new FormatException($"'{name}' is none of these.{Spelling.Question(name, Names)}");
+            var kind = name == "version" ? JsonValueKind.Number : JsonValueKind.String;
+            if (name != "json" && property.Value.ValueKind != kind)
+                throw new FormatException($"'{name}' must be a {(name == "version" ? "number" : "string")}.");
+        }
+
+        foreach (var group in Groups)
+        {
+            if (Array.FindAll(group, name => json.TryGetProperty(name, out _)) is { Length: not 1 } found)
+                throw new FormatException(
+                    found is []
+                        ? $"It lacks '{string.Join("' or '", group)}'."
+                        : $"It has both '{found[0]}' and '{found[1]}'."
+                );
+        }
+    }
+
     private static byte[] ReadBytes(JsonElement json, string name) =>
-        json.TryGetProperty(name + "Base64", out var base64)
-            ? base64.GetBytesFromBase64()
-            : Encoding.UTF8.GetBytes(json.GetProperty(name).GetString()!);
+        !json.TryGetProperty(name + "Base64", out var base64)
+            ? Encoding.UTF8.GetBytes(json.GetProperty(name).GetString()!)
+        : base64.TryGetBytesFromBase64(out var bytes) ? bytes
+        : throw new FormatException($"'{name}Base64' is not Base64.");
 
     private static void WriteBytes(Utf8JsonWriter json, string name, ReadOnlySpan<byte> bytes)
     {

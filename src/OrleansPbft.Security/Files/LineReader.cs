@@ -7,7 +7,6 @@ namespace OrleansPbft.Security;
 /// <param name="name">What errors call the text.</param>
 internal sealed class LineReader(TextReader text, string name, int maxChars)
 {
-    private char[] _line = new char[256];
     private bool _followsReturn;
 
     /// <summary>The number of the line that was read last, from 1.</summary>
@@ -20,28 +19,31 @@ internal sealed class LineReader(TextReader text, string name, int maxChars)
         Number++;
         try
         {
-            var length = 0;
+            var line = new StringBuilder(capacity: 256); // it grows without a copy, so a line at the limit is in memory once
             // A read of several characters could wait for a pipe although a whole line has arrived.
             var next = text.Read();
             if (_followsReturn && next == '\n')
                 next = text.Read();
             for (; next is not (-1 or '\n' or '\r'); next = text.Read())
             {
-                if (length == maxChars)
+                if (line.Length == maxChars)
                     throw new InvalidDataException(
                         FormattableString.Invariant(
                             $"Line {Number} of {name} is too long. The limit is {maxChars:N0} characters."
                         )
                     );
-                if (length == _line.Length)
-                    Array.Resize(ref _line, Math.Min(2 * length, maxChars));
-                _line[length++] = (char)next;
+                line.Append((char)next);
             }
 
             _followsReturn = next == '\r';
-            return !InputFile.IsText(_line.AsSpan(0, length), text) ? throw new DecoderFallbackException()
-                : next == -1 && length == 0 ? null
-                : new(_line, 0, length);
+            if (next == -1 && line.Length == 0)
+            {
+                Number--;
+                return null;
+            }
+
+            var whole = line.ToString();
+            return InputFile.IsText(whole, text) ? whole : throw new DecoderFallbackException();
         }
         catch (DecoderFallbackException) // the decoder reads ahead
         {

@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -175,26 +176,15 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
 
     private void Read(string path, int pass, Action<ExportedEntry> onLine)
     {
-        using var file = File.OpenRead(path);
-        using var reader = new StreamReader(
-            file,
-            new UTF8Encoding(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true),
-            detectEncodingFromByteOrderMarks: false
-        );
-        for (var number = 1L; ; number++)
+        using var file = InputFile.Open(path);
+        using var text = InputFile.CreateReader(file);
+        var lines = new LineReader(text, path, MaxLineChars);
+        while (lines.ReadLine() is { } line)
         {
             try
             {
-                if (reader.ReadLine() is not { } line)
-                    return;
-                if (line.Length > MaxLineChars)
-                    throw new InvalidDataException("It is too long. Each value needs a line of its own.");
                 if (!string.IsNullOrWhiteSpace(line))
                     onLine(ExportedEntry.Parse(line));
-            }
-            catch (DecoderFallbackException)
-            {
-                throw new InvalidDataException($"Line {number}, or one shortly after it, is not UTF-8.");
             }
             catch (Exception bad)
                 when (bad
@@ -210,12 +200,15 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
                 )
             {
                 throw new InvalidDataException(
-                    string.Create(CultureInfo.InvariantCulture, $"Line {number} cannot be imported. {bad.Message}"),
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"Line {lines.Number} cannot be imported. {bad.Message}"
+                    ),
                     bad
                 );
             }
 
-            if (number % 4096 == 0)
+            if (lines.Number % 4096 == 0)
                 onProgress((pass + ((double)file.Position / file.Length)) / 2);
         }
     }

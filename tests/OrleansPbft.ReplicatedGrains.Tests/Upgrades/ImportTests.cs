@@ -104,12 +104,28 @@ public sealed class ImportTests : IDisposable
     [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{\"items/\":[1,2,0]}", "the number of its entries")]
     [InlineData("\"key\":\"ProjectedGrain/b\",\"jsn\":{}", "json or a value")]
     [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{", "json or a value")]
+    [InlineData("\"Key\":\"ProjectedGrain/b\",\"json\":{}", "'Key' is none of these. Did you mean 'key'?")]
+    [InlineData("\"key\":7,\"json\":{}", "'key' must be a string.")]
+    [InlineData("\"keyBase64\":\"?\",\"json\":{}", "'keyBase64' is not Base64.")]
+    [InlineData("\"json\":{}", "It lacks 'key' or 'keyBase64'.")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{},\"value\":\"{}\"", "It has both 'json' and 'value'.")]
+    [InlineData("\"key\":\"ProjectedGrain/b\",\"json\":{},\"version\":1.5", "'version' must be a whole number")]
     public void A_bad_line_is_refused_with_its_number_and_reason(string members, string reason)
     {
         var refusal = Assert.Throws<InvalidDataException>(() => Import($"{Good}\n\n{{{Service},{members}}}\n"));
 
         Assert.StartsWith("Line 3 cannot be imported. ", refusal.Message, StringComparison.Ordinal);
         Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void A_file_as_Windows_saves_it_gives_the_same_state()
+    {
+        var clean = Import(Good);
+
+        File.WriteAllText(_file, $"{Good}\r\n\r\n", System.Text.Encoding.Unicode);
+
+        Assert.Equal(clean.Digest, ImportFile(_file, Grains).Digest);
     }
 
     [Fact]
