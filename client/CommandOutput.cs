@@ -12,6 +12,8 @@ namespace OrleansPbft.ClientConsole;
 /// </remarks>
 internal sealed record CommandOutput
 {
+    private const int MaxErrorChars = 2000; // of one line
+
     private CommandOutput(int exitCode, string text, object[] json)
     {
         ExitCode = exitCode;
@@ -65,18 +67,16 @@ internal sealed record CommandOutput
     /// <summary>Makes an error: <c>{"error": {"code", "message", ...}}</c>.</summary>
     /// <param name="code">The code for programs, as in the HTTP API.</param>
     /// <param name="json">More members of the error.</param>
-    public static CommandOutput Error(int exitCode, string code, string message, params object[] json)
-    {
-        var error = ConsoleJson.Merge([new { code, message }, .. json]);
-        return new(exitCode, TerminalText.EscapeLine(message), [new { error }]) { IsError = true };
-    }
+    public static CommandOutput Error(int exitCode, string code, string message, params object[] json) =>
+        Error(exitCode, code, [message], json);
 
     /// <summary>Makes an error of several lines, each of which is escaped.</summary>
-    public static CommandOutput Error(int exitCode, string code, IEnumerable<string> lines) =>
-        Error(exitCode, code, string.Join('\n', lines)) with
-        {
-            Text = TextOf(lines),
-        };
+    public static CommandOutput Error(int exitCode, string code, IEnumerable<string> lines, params object[] json)
+    {
+        var shown = lines.Select(Shorten).ToArray();
+        var error = ConsoleJson.Merge([new { code, message = string.Join('\n', shown) }, .. json]);
+        return new(exitCode, TextOf(shown), [new { error }]) { IsError = true };
+    }
 
     /// <summary>Returns a copy with one more line of text. The JSON does not change.</summary>
     public CommandOutput WithLine(string line) => this with { Text = $"{Text}\n{TerminalText.EscapeLine(line)}" };
@@ -126,6 +126,10 @@ internal sealed record CommandOutput
             await writer.WriteLineAsync();
         }
     }
+
+    /// <summary>Leaves out the middle of a line that quotes a long input. The cause is before it, and the advice after it.</summary>
+    private static string Shorten(string line) =>
+        line.Length <= MaxErrorChars ? line : $"{line[..(MaxErrorChars / 4)]} ... {line[^(MaxErrorChars / 8)..]}";
 
     private static string TextOf(IEnumerable<string> lines) => string.Join('\n', lines.Select(TerminalText.EscapeLine));
 

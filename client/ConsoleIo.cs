@@ -1,6 +1,8 @@
+using System.Diagnostics.CodeAnalysis;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Prompt;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -10,20 +12,27 @@ namespace OrleansPbft.ClientConsole;
 /// </summary>
 internal sealed record ConsoleIo
 {
+    public const int MaxLineChars = 1 << 20; // four times the default of MaxRequestBytes
+
     private static readonly TimeSpan ProgressInterval = TimeSpan.FromSeconds(10);
 
     private long _lastProgress; // a TimeProvider timestamp; 0 before the first progress line
 
     public ConsoleIo(TextReader input, TextWriter output, TextWriter errors)
     {
-        Input = input;
+        Input = new(input, "standard input", MaxLineChars);
         Output = new(output);
         Errors = new(errors);
     }
 
     /// <summary>The input and output of this process.</summary>
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "A terminal sends characters, and has no file's encoding.")]
     public static ConsoleIo System =>
-        new(Console.In, Console.Out, Console.Error)
+        new(
+            Console.IsInputRedirected ? InputFile.CreateReader(Console.OpenStandardInput()) : Console.In,
+            Console.Out,
+            Console.Error
+        )
         {
             ReadsTerminal = !Console.IsInputRedirected && !Console.IsOutputRedirected,
             WritesTerminal = !Console.IsOutputRedirected,
@@ -42,7 +51,7 @@ internal sealed record ConsoleIo
         };
 
     /// <summary>Standard input.</summary>
-    public TextReader Input { get; }
+    public LineReader Input { get; }
 
     /// <summary>Standard output, for answers.</summary>
     public TerminalWriter Output { get; }
@@ -91,8 +100,8 @@ internal sealed record ConsoleIo
     /// <summary>The file that keeps the lines typed at the prompt; null for none.</summary>
     public string? HistoryPath { get; init; }
 
-    /// <summary>Standard input as bytes.</summary>
-    public Func<Stream> InputBytes { get; init; } = static () => Stream.Null;
+    /// <summary>Standard input as bytes. The prompt replaces this with a refusal, because its lines come from there.</summary>
+    public Func<Stream> InputBytes { get; set; } = static () => Stream.Null;
 
     /// <summary>Standard output as bytes.</summary>
     public Func<Stream> OutputBytes { get; init; } = static () => Stream.Null;
@@ -133,7 +142,8 @@ internal sealed record ConsoleIo
         if (!ReadsTerminal)
             return;
         await Errors.WriteLineAsync($"{warning} Type 'yes' to continue.", CancellationToken.None);
-        if ((await Input.ReadLineAsync(cancellationToken))?.Trim() != "yes")
+        cancellationToken.ThrowIfCancellationRequested();
+        if (Input.ReadLine()?.Trim() != "yes")
             throw new UsageException("That was not confirmed. Nothing was changed.");
     }
 

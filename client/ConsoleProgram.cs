@@ -13,6 +13,8 @@ namespace OrleansPbft.ClientConsole;
 /// </summary>
 internal sealed class ConsoleProgram
 {
+    private const int MaxProblems = 5;
+
     // By default a value such as @name would be replaced by the content of that file. Here it is just a value.
     internal static readonly ParserConfiguration Parser = new() { ResponseFileTokenReplacer = null };
 
@@ -37,7 +39,17 @@ internal sealed class ConsoleProgram
         CancellationToken stop = default
     )
     {
-        var settings = new ConsoleSettings();
+        ConsoleSettings settings;
+        try
+        {
+            settings = new();
+        }
+        catch (InvalidDataException wrong)
+        {
+            await Failures.Describe(wrong)!.WriteAsync(io, arguments.Contains("--json"));
+            return ExitCode.Failure;
+        }
+
         if (settings.Folder is not null)
             PrepareTls();
         SiloHttp.Token = settings.Token;
@@ -95,6 +107,7 @@ internal sealed class ConsoleProgram
             _io,
             _options.TargetOf(parse).Name,
             (words, stop) => InvokeAsync(words, isLine: true, stop),
+            problem => RefuseAsync(parse, [problem]),
             new LineCompleter(_root, CommandPrompt.Words).Complete
         );
         return CommandOutput.Written(await prompt.RunAsync(cancellationToken));
@@ -108,19 +121,11 @@ internal sealed class ConsoleProgram
     {
         var parse = _root.Parse(arguments is ["help", ..] ? [.. arguments.Skip(1), "--help"] : arguments, Parser);
         var command = parse.CommandResult.Command;
-        if (parse.Action is ParseErrorAction)
+        if (FindProblems(parse, arguments, isLine).Take(MaxProblems).ToArray() is [_, ..] problems)
         {
             var advice =
                 command == _root ? "--help lists the commands." : $"'{command.GetPath()} --help' explains the command.";
-            var problems = parse.Errors.Select(error =>
-                error.Message.Split('\'') is [_, var word, ..] // the messages quote the wrong word
-                    ? error.Message + _root.Suggest(word, command)
-                    : error.Message
-            );
-            await CommandOutput
-                .Error(ExitCode.Usage, "usage", [.. problems, advice])
-                .WriteAsync(_io, _options.IsJson(parse));
-            return ExitCode.Usage;
+            return await RefuseAsync(parse, [.. problems, advice]);
         }
 
         if (parse.Action is HelpAction && command == _root)
@@ -141,5 +146,30 @@ internal sealed class ConsoleProgram
             },
             cancellationToken
         );
+    }
+
+    private IEnumerable<string> FindProblems(ParseResult parse, IReadOnlyList<string> arguments, bool isLine)
+    {
+        var command = parse.CommandResult.Command;
+        if (parse.Action is not ParseErrorAction && parse.Action != command.Action)
+            return []; // help, or completion
+        // .NET has replaced the invalid bytes of the process's arguments. A script can still have this character.
+        if (!isLine && arguments.FirstOrDefault(static word => word.Contains('\uFFFD')) is { } garbled)
+            return [$"The argument '{garbled}' is not UTF-8."];
+        return TypingErrors
+            .Find(parse, arguments, _root)
+            .Concat(
+                parse.Errors.Select(error =>
+                    error.Message.Split('\'', 3) is [_, var word, ..] // the messages quote the wrong word
+                        ? error.Message + _root.Suggest(word, command)
+                        : error.Message
+                )
+            );
+    }
+
+    private async Task<int> RefuseAsync(ParseResult parse, string[] lines)
+    {
+        await CommandOutput.Error(ExitCode.Usage, "usage", lines).WriteAsync(_io, _options.IsJson(parse));
+        return ExitCode.Usage;
     }
 }

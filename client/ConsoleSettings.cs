@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Configuration;
+using OrleansPbft.Admin;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -10,11 +12,7 @@ internal sealed class ConsoleSettings
     internal const string TokenKey = "Pbft:Client:Token";
 
     public IConfiguration All { get; } =
-        new ConfigurationBuilder()
-            .SetBasePath(AppContext.BaseDirectory)
-            .AddJsonFile("appsettings.json", optional: true)
-            .AddEnvironmentVariables()
-            .Build();
+        new ConfigurationBuilder().AddConfiguration(In(AppContext.BaseDirectory)).AddEnvironmentVariables().Build();
 
     public string Endpoint => Get(EndpointKey) ?? "http://127.0.0.1:5080";
 
@@ -30,5 +28,10 @@ internal sealed class ConsoleSettings
     /// </summary>
     public string? Token => Get(TokenKey);
 
-    private string? Get(string key) => All[key] is { Length: > 0 } value ? value : null;
+    /// <summary>Reads the appsettings.json in a folder.</summary>
+    /// <inheritdoc cref="UserSettings.Load" path="/exception"/>
+    public static IConfigurationRoot In(string folder) =>
+        UserSettings.Load(Path.Combine(folder, ConfigFolder.Settings), JsonConfigurationExtensions.AddJsonStream);
+
+    private string? Get(string key) => UserSettings.ValueOf(All, key);
 }

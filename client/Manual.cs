@@ -1,4 +1,5 @@
 using System.Text.RegularExpressions;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -26,11 +27,10 @@ internal sealed partial record ManualPage(string Folder, string Name, string Res
     public string ReadTitle() => Heading().Match(Read()).Groups["text"].Value;
 
     /// <summary>Reads the whole page, as Markdown.</summary>
-    public string Read()
-    {
-        using var reader = new StreamReader(typeof(Manual).Assembly.GetManifestResourceStream(Resource)!);
-        return reader.ReadToEnd().ReplaceLineEndings("\n");
-    }
+    public string Read() =>
+        InputFile
+            .ReadText(typeof(Manual).Assembly.GetManifestResourceStream(Resource)!, Name, TextKind.Note)
+            .ReplaceLineEndings("\n");
 
     /// <summary>Reads each section with its subsections. A section's name is the anchor that links to it use.</summary>
     public IEnumerable<(string Name, string Text)> ReadSections()

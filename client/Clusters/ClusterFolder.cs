@@ -73,7 +73,7 @@ internal sealed class ClusterFolder(DirectoryInfo directory)
             .. Silos()
                 .Select(static silo => Path.Combine(silo.FullName, ConfigFolder.Cluster))
                 .Where(File.Exists)
-                .DistinctBy(FileSharing.ReadText) // verification is slow, and most of the files are equal
+                .DistinctBy(static path => InputFile.ReadText(path, TextKind.Cluster)) // verification is slow, and most of the files are equal
                 .Select(ClusterFile.LoadOwn),
         ];
         return files is []

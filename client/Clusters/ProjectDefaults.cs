@@ -1,3 +1,5 @@
+using OrleansPbft.Security;
+
 namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
@@ -30,7 +32,9 @@ internal sealed record ProjectDefaults(bool Orleans = false, DomainDefaults[]? D
             Domains = Array.ConvertAll(defaults.Domains ?? [], domain =>
                 domain with
                 {
-                    KeyFile = Path.GetFullPath(domain.KeyFile, folder),
+                    KeyFile = TypedPath.FindProblem($"A keyFile in {FileName}", domain.KeyFile) is { } problem
+                        ? throw new InvalidDataException(problem)
+                        : Path.GetFullPath(domain.KeyFile, folder),
                 }
             ),
         };

@@ -24,7 +24,9 @@ internal static class SettingsFile
     {
         try
         {
-            return File.Exists(path) ? JsonSerializer.Deserialize<T>(File.ReadAllText(path), Format) : null;
+            return File.Exists(path)
+                ? JsonSerializer.Deserialize<T>(InputFile.ReadText(path, TextKind.Settings), Format)
+                : null;
         }
         catch (JsonException damaged)
         {

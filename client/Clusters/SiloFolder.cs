@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using OrleansPbft.Security;
 
@@ -82,6 +83,7 @@ internal sealed record SiloFolder(string FullName)
             new FileStream(path, mode, access, FileShare.ReadWrite | FileShare.Delete, bufferSize: 0)
         );
 
+    [SuppressMessage("ApiDesign", "RS0030", Justification = "A log that is being written may end within a character.")]
     private static IEnumerable<string> ReadLines(string path)
     {
         StreamReader reader;

@@ -44,14 +44,10 @@ internal sealed class StartOptions
         _founding = new(command, isTrial: true);
     }
 
-    /// <exception cref="UsageException">An unknown option or more than one folder precedes <c>--</c>.</exception>
+    /// <exception cref="UsageException">More than one folder precedes <c>--</c>.</exception>
     public ClusterFolder FolderOf(ParseResult parse) =>
         WordsOf(parse)[..^CommandOf(parse).Length] switch
         {
-            var words when Array.Find(words, static word => word.StartsWith('-')) is { } unknown =>
-                throw new UsageException(
-                    $"There is no option {unknown}. Write a setting of the silos as --setting Pbft:StateCacheMiB=256."
-                ),
             [] => new(new(ClusterFolder.DefaultName)),
             [var folder] => new(new(folder)),
             var words => throw new UsageException(

@@ -1,7 +1,6 @@
 using System.CommandLine;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.Security;
-using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
 
@@ -48,14 +47,17 @@ internal static class BackupCommand
             "file",
             $"A {ConfigFolder.Cluster} that you trust. The backup must be of that cluster."
         );
-        return context.WithAction(command, parse =>
+        return context.WithAction(command, async (parse, cancelled) =>
         {
-            var file = parse.GetRequiredValue(backup);
+            var (file, trusted) = (parse.GetRequiredValue(backup), parse.GetValue(cluster));
+            var known = trusted is null ? null : await ClusterInfo.LoadAsync(trusted.FullName, cancelled);
+            if (known is { History: null })
+                throw new InvalidDataException($"{trusted} describes a local cluster, which makes no backups.");
             var summary = BackupFiles.Verify(file.FullName, context.Io);
             var output = Describe(summary, file);
-            if (parse.GetValue(cluster) is not { } trusted)
+            if (known?.History is not { } history)
                 return output.WithLine("The backup is valid. Compare the cluster's id with yours, or give --cluster.");
-            ClusterFile.Load(trusted.FullName).Newest(summary.Cluster); // throws if the configurations conflict
+            history.Newest(summary.Cluster); // throws if the configurations conflict
             return output.WithLine($"The backup is valid, and belongs to the cluster in {trusted}.");
         });
     }

@@ -88,8 +88,13 @@ internal sealed class ConsoleRoot : RootCommand
     /// <summary>Suggests a replacement for a word that a command does not know; empty if there is none.</summary>
     public string Suggest(string word, Command command)
     {
+        if (word.StartsWith("--Pbft:", StringComparison.OrdinalIgnoreCase) && command.GetPath() == "cluster start")
+            return $" Did you mean '--setting {word[2..]}'?";
         if (word.StartsWith('-'))
-            return Spelling.Question(word, LineCompleter.OptionsOf(this, command).Select(static option => option.Name));
+            return Spelling.Question(
+                word.Split('=')[0],
+                LineCompleter.OptionsOf(this, command).Select(static option => option.Name)
+            );
         string[] elsewhere =
         [
             .. Subcommands

@@ -58,6 +58,8 @@ internal sealed class GlobalOptions(TextWriter notices)
         {
             var settings = new ConsoleSettings();
             (endpoint, folder) = (settings.Endpoint, settings.Folder);
+            if (TypedPath.FindProblem(ConsoleSettings.FolderKey, folder) is { } problem)
+                throw new UsageException(problem);
         }
 
         var silos = folder is null ? endpoint!.Split(',', StringSplitOptions.TrimEntries) : [];

@@ -120,7 +120,7 @@ internal static class GrainsCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             EventPosition? position =
-                parse.GetValue(after) is not { } text ? null
+                parse.GetValue(after) is not { Length: > 0 } text ? null
                 : EventPosition.TryParse(text, out var parsed) ? parsed
                 : throw new UsageException("--after must be the position of an event, such as 128.3.0.");
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);

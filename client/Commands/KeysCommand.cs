@@ -254,7 +254,7 @@ internal static class KeysCommand
             "Print a key's consent to its name, or to the organisation that allows it."
         );
         var file = command.AddArgument<string>(
-            "file",
+            "path",
             "The client's folder, or its key file, which is created if it is missing."
         );
         var signed = command.AddArgument<string>(
@@ -288,7 +288,7 @@ internal static class KeysCommand
         );
         var client = command.AddArgument<string>(
             "client",
-            "What 'keys consent' has printed. Or the client's folder or key file, if you have it."
+            "What 'keys consent' has printed, or a file with that line. Or the client's folder or key file, if you have it."
         );
         var label = command.AddOptionalArgument<string>(
             "name",
@@ -297,9 +297,11 @@ internal static class KeysCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var given = parse.GetRequiredValue(client);
-            if (!KeyConsent.TryParse(given, out var consent) && !Path.Exists(given))
+            var line = PastedLine.Read(given);
+            if (!KeyConsent.TryParse(line, out var consent) && !Path.Exists(line))
                 throw new UsageException(
-                    $"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'."
+                    TypedPath.FindProblem("<client>", given)
+                        ?? $"'{given}' is neither a client's folder, nor a key file, nor a consent. The key's holder makes one with 'keys consent'."
                 );
             var name = RequireName(parse.GetValue(label) ?? consent?.Client.ToString() ?? NameOf(given));
             consent ??= await ConsentToAsync(context, parse, given, cancelled);
@@ -465,17 +467,19 @@ internal static class KeysCommand
     /// <summary>Gets a client's proof from its folder, its key file, or the line that 'keys client' printed.</summary>
     internal static SignedName ClientOf(string given)
     {
-        if (Path.Exists(given))
+        var line = PastedLine.Read(given);
+        if (Path.Exists(line))
         {
             using var key = LoadKey(given);
             return ClientClaim.Prove(RequireName(NameOf(given)), key);
         }
 
-        return SignedName.TryParse(given.Trim()) is { } client && IClientList.IsName(client.Name)
+        return SignedName.TryParse(line) is { } client && IClientList.IsName(client.Name)
             ? client
             : throw new UsageException(
-                $"'{given}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
-                    + "Make a client with: keys client --name alice"
+                TypedPath.FindProblem("The client", given)
+                    ?? $"'{given}' is neither a client's folder, nor a key file, nor a line that 'keys client' printed. "
+                        + "Make a client with: keys client --name alice"
             );
     }
 

@@ -14,7 +14,6 @@ internal static class LedgerCommands
 
     private const int MaxHistoryEntries = 100_000;
     private const int MaxShownChars = 200;
-    private const int MaxFileBytes = 512 << 20;
 
     public static Command Create(CommandContext context) =>
         new("ledger", "Get and verify receipts, read the history, and audit.")
@@ -88,7 +87,7 @@ internal static class LedgerCommands
                 verify = (await AuditFolder.OpenAsync(path.FullName, cluster: null, cancelled)).Verify;
             else
                 verify = VerifierOf(await LoadTrustedAsync(context, parse, cluster, cancelled));
-            var text = await ReadAsync(parse.GetRequiredValue(file), cancelled);
+            var text = InputFile.ReadText(parse.GetRequiredValue(file).FullName, TextKind.Receipt);
             try
             {
                 var proven = verify(Receipt.Parse(text), parse.GetValue(retired));
@@ -304,7 +303,7 @@ internal static class LedgerCommands
         CancellationToken cancelled
     )
     {
-        var text = await ReadAsync(file, cancelled);
+        var text = InputFile.ReadText(file.FullName, TextKind.Receipt);
         try
         {
             var checkpoint = Receipt.IsReceipt(text)
@@ -320,11 +319,6 @@ internal static class LedgerCommands
             throw new InvalidDataException($"{file} is not valid. {wrong.Message}", wrong);
         }
     }
-
-    private static Task<string> ReadAsync(FileInfo file, CancellationToken cancelled) =>
-        file is { Exists: true, Length: > MaxFileBytes }
-            ? throw new InvalidDataException($"{file} is too long to be a receipt.")
-            : File.ReadAllTextAsync(file.FullName, cancelled);
 
     private static Task<ClusterInfo> LoadTrustedAsync(
         CommandContext context,

@@ -1,5 +1,5 @@
 using System.CommandLine;
-using Microsoft.Extensions.Configuration;
+using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Core;
@@ -81,7 +81,7 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
         if (line is null && !ConfigFolder.KeepsKeysOnServer(FolderOf(parse)))
             return null;
         return
-            SignedName.TryParse(line?.Trim()) is { } key
+            SignedName.TryParse(PastedLine.Read(line ?? "")) is { } key
             && SigningInput.Possession(name).IsSignedBy(key.Key, key.Signature)
             ? key
             : throw new UsageException(
@@ -119,13 +119,19 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
     /// Reads the address of the HTTP API from the settings in a member's folder; null if they have none.
     /// </summary>
     public static Uri? EndpointIn(string folder) =>
-        SettingsIn(folder)["Urls"]?.Split(';')[0] is { } url
+        SettingIn(folder, "Urls")?.Split(';')[0] is { } url
             ? GlobalOptions.AddressOf(url.Replace("0.0.0.0", "127.0.0.1", StringComparison.Ordinal))
             : null;
 
     /// <summary>Gets the directory of the replica's journal from the settings in the member's folder.</summary>
-    public string JournalDirectoryOf(ParseResult parse) =>
-        Path.Combine(FolderOf(parse), SettingsIn(FolderOf(parse))["Pbft:JournalDirectory"] ?? ConfigFolder.Journals);
+    public string JournalDirectoryOf(ParseResult parse)
+    {
+        const string Key = "Pbft:JournalDirectory";
+        var path = SettingIn(FolderOf(parse), Key) ?? ConfigFolder.Journals;
+        return TypedPath.FindProblem(Key, path) is { } problem
+            ? throw new InvalidDataException(problem)
+            : Path.Combine(FolderOf(parse), path);
+    }
 
     /// <summary>
     /// Replaces the member's voting key. The member's administrator signs the change, which begins a new epoch.
@@ -256,10 +262,8 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             ? folder
             : null;
 
-    private static IConfigurationRoot SettingsIn(string folder) =>
-        new ConfigurationBuilder()
-            .AddJsonFile(Path.GetFullPath(Path.Combine(folder, ConfigFolder.Settings)), optional: true)
-            .Build();
+    private static string? SettingIn(string folder, string key) =>
+        UserSettings.ValueOf(ConsoleSettings.In(folder), key);
 
     private static string Where(ClusterConfiguration current) =>
         $"cluster {current.Membership.ClusterId}, epoch {current.Epoch}";

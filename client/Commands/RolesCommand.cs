@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.Text.Json;
 using OrleansPbft.Client;
+using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -51,7 +52,7 @@ internal static class RolesCommand
         );
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var (key, newName) = (parse.GetRequiredValue(client), parse.GetRequiredValue(name));
+            var (key, newName) = (PastedLine.Read(parse.GetRequiredValue(client)), parse.GetRequiredValue(name));
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var answer = await grains.AskAsync(
                 GrainCall.SetRoles(

@@ -60,7 +60,7 @@ internal sealed class AdminKey : IDisposable
 
     /// <exception cref="CryptographicException">The file has no P-256 public key.</exception>
     public static PublicKey ReadPublic(string path) =>
-        PublicKey.TryFromPem(File.ReadAllText(path))
+        PublicKey.TryFromPem(InputFile.ReadText(path, TextKind.Key))
         ?? throw new CryptographicException($"The file {path} is not a P-256 public key in PEM. {Manual}");
 
     /// <summary>Gets the signer for one statement.</summary>
@@ -94,7 +94,7 @@ internal sealed class AdminKey : IDisposable
     public void Dispose() => _pair?.Dispose();
 
     private static bool Has(string path, string label) =>
-        File.ReadAllText(path).Contains($"{label}-----", StringComparison.Ordinal);
+        InputFile.ReadText(path, TextKind.Key).Contains($"{label}-----", StringComparison.Ordinal);
 
     private static KeyPair Decrypt(string path, AdminKeyAccess access)
     {

@@ -34,7 +34,7 @@ internal static class ComputedDigest
             throw new InvalidDataException(
                 $"This cluster begins with data that you have not computed. Run the same 'cluster import' or 'cluster recover' yourself, with --member {ShellWord.OfPath(Path.Combine(folder, ConfigFolder.Member))} for your organisation."
             );
-        if (File.ReadAllText(path).Trim() != offered.Founding.Digest.ToHex())
+        if (InputFile.ReadText(path, TextKind.Note).Trim() != offered.Founding.Digest.ToHex())
             throw new InvalidDataException(
                 "This document differs from the one that you have last computed. Do not sign it. Compare both with 'keys show': sources, options and the order of the members must be equal."
             );

@@ -161,6 +161,8 @@ internal static class FederationGenerator
             throw new InvalidDataException(
                 $"{copies[0]} may have settings that this console cannot check. {unsupported}"
             );
+        if (PbftServices.FindProblem(file.Founding.Service) is { } unknown)
+            throw new InvalidDataException($"No silo could start with {copies[0]}. Do not sign it. {unknown}");
         if (
             file.Founding.Find(own.Name) != own.ToMember()
             || (file.Founding.Access == AccessMode.Listed && !file.Founding.Clients.Contains(own.ToClient()))
@@ -245,7 +247,7 @@ internal static class FederationGenerator
             && !File.Exists(copy)
         )
         {
-            using var source = File.OpenRead(state);
+            using var source = InputFile.Open(state);
             FileSync.Replace(copy, source.CopyTo);
         }
     }

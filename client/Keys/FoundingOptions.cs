@@ -182,6 +182,8 @@ internal sealed class FoundingOptions(Command command, bool isTrial = false)
         if (!authority.Unconfined.IsEmpty && clients is not null && access == AccessMode.Listed)
             throw new UsageException(RoleAuthorityList.FederationRule);
         services = parse.GetValue(_service) ?? services;
+        if (PbftServices.FindProblem(services ?? BuiltInServices) is { } unknown)
+            throw new UsageException(unknown);
         return Found(
             members,
             services ?? BuiltInServices,

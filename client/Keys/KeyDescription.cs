@@ -116,7 +116,7 @@ internal static class KeyDescription
             );
         }
 
-        if (File.ReadLines(path).Any(static line => line.Contains("\"proofs\"", StringComparison.Ordinal)))
+        if (InputFile.ReadText(path, TextKind.Cluster).Contains("\"proofs\"", StringComparison.Ordinal))
         {
             var member = MemberFile.Load(path).ToMember();
             return (LinesOf(member), JsonOf(member));

@@ -30,11 +30,11 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
                 return;
             if (!OperatingSystem.IsWindows())
                 File.SetUnixFileMode(file, PrivateFiles.OwnerOnly);
-            var lines = 0;
+            using var text = InputFile.CreateReader(InputFile.Open(file));
+            var lines = new LineReader(text, file, ConsoleIo.MaxLineChars);
             var newest = new Queue<string>();
-            foreach (var line in File.ReadLines(file))
+            while (lines.ReadLine() is { } line)
             {
-                lines++;
                 if (line.Length > MaxLineLength)
                     continue;
                 newest.Enqueue(line);
@@ -42,9 +42,10 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
                     newest.Dequeue();
             }
 
+            text.Close(); // Windows cannot replace an open file
             foreach (var line in newest)
                 history.Add(line);
-            if (lines > 2 * LineHistory.MaxLines)
+            if (lines.Number > 2 * LineHistory.MaxLines)
                 Rewrite(file, newest);
         });
         return history;
@@ -89,7 +90,7 @@ internal sealed class HistoryFile(string? path, TextWriter notices)
         {
             attempt(_path);
         }
-        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        catch (Exception failure) when (failure is IOException or InvalidDataException or UnauthorizedAccessException)
         {
             notices.WriteLine($"The command history is not saved: {failure.Message}");
             _path = null;

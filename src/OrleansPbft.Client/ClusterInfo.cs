@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
@@ -23,8 +24,6 @@ public sealed class ClusterInfo
 {
     /// <summary>The HTTP path at which a silo describes its cluster.</summary>
     internal const string Path = "/v1/cluster";
-
-    private const int MaxDocumentBytes = 256 << 20; // each epoch adds its certificate, about 1.5 KB with four members
 
     private readonly string[] _services;
     private string? _json; // cached, because anybody can ask a silo for it
@@ -227,16 +226,8 @@ public sealed class ClusterInfo
     /// <exception cref="InvalidDataException">The file does not describe a cluster, or fails verification.</exception>
     /// <exception cref="UnauthorizedAccessException">This user may not read the file.</exception>
     /// <exception cref="IOException">The file cannot be read.</exception>
-    public static async Task<ClusterInfo> LoadAsync(string path, CancellationToken cancellationToken = default)
-    {
-        var json = await File.ReadAllBytesAsync(path, cancellationToken);
-        if (json.AsSpan().IndexOf("\"clusterId\""u8) < 0)
-            return new(ClusterFile.LoadTrustAnchor(path));
-
-        return TryParse(json, out var cluster, out var problem)
-            ? cluster
-            : throw new InvalidDataException($"The file {path} does not describe a cluster: {problem}");
-    }
+    public static Task<ClusterInfo> LoadAsync(string path, CancellationToken cancellationToken = default) =>
+        Task.Run(() => ClusterFile.Read(path, Parse), cancellationToken);
 
     /// <summary>Asks a silo which cluster it serves.</summary>
     /// <param name="endpoint">The silo's address, such as http://127.0.0.1:5080.</param>
@@ -247,7 +238,7 @@ public sealed class ClusterInfo
     /// </exception>
     public static async Task<ClusterInfo> FetchAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
-        var json = await SiloHttp.GetPublicAsync(endpoint, Path, MaxDocumentBytes, cancellationToken);
+        var json = await SiloHttp.GetPublicAsync(endpoint, Path, TextKind.Cluster.MaxBytes, cancellationToken);
         return TryParse(json, out var cluster, out var problem)
             ? cluster
             : throw new PbftConnectionException(
@@ -255,6 +246,11 @@ public sealed class ClusterInfo
                 mayHaveExecuted: false
             );
     }
+
+    private static ClusterInfo Parse(string json) =>
+        !ClusterFile.IsResponse(json) ? new(ClusterFile.ParseTrustAnchor(json))
+        : TryParse(Encoding.UTF8.GetBytes(json), out var cluster, out var problem) ? cluster
+        : throw new InvalidDataException($"The file does not describe a cluster: {problem}");
 
     private static ClusterInfo ReadLocal(ClusterDocument document)
     {

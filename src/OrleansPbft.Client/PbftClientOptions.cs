@@ -1,5 +1,6 @@
 using OrleansPbft.Client;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft;
 
@@ -138,6 +139,11 @@ public sealed record PbftClientOptions
             Transport.MaxSilence >= TimeSpan.FromSeconds(2) && Transport.MaxSilence <= TimeSpan.FromHours(1),
             $"Transport.MaxSilence ({Transport.MaxSilence}) must be 2 s to 1 h."
         );
+        if (
+            (TypedPath.FindProblem(nameof(Folder), Folder) ?? TypedPath.FindProblem(nameof(KeyFile), KeyFile)) is
+            { } path
+        )
+            problems.Add(path);
         Require(MaxWaitingCalls >= 1, $"MaxWaitingCalls ({MaxWaitingCalls}) must be 1 or more.");
         Require(Key is null || KeyFile is null, "Set either Key or KeyFile, and not both.");
         Require(Endpoints is [] || Folder is null, "Set either Endpoints or Folder, and not both.");

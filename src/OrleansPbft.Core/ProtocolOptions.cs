@@ -203,7 +203,7 @@ internal sealed record ProtocolOptions
     public TimeSpan PrimaryTerm { get; set; } = TimeSpan.FromSeconds(5);
 
     /// <summary>How far a proposed timestamp may be from a backup's clock, in either direction.</summary>
-    /// <value>30 s by default; above 0.</value>
+    /// <value>30 s by default; above 0, at most 1 h.</value>
     public TimeSpan MaxTimestampSkew { get; set; } = TimeSpan.FromSeconds(30);
 
     /// <summary>
@@ -341,7 +341,10 @@ internal sealed record ProtocolOptions
             PrimaryTerm >= TimeSpan.FromMilliseconds(100) && PrimaryTerm <= TimeSpan.FromDays(1),
             $"PrimaryTerm ({PrimaryTerm}) must be 100 ms to 1 day."
         );
-        Require(MaxTimestampSkew > TimeSpan.Zero, $"MaxTimestampSkew ({MaxTimestampSkew}) must be above 0.");
+        Require(
+            MaxTimestampSkew > TimeSpan.Zero && MaxTimestampSkew <= TimeSpan.FromHours(1),
+            $"MaxTimestampSkew ({MaxTimestampSkew}) must be above 0, and at most 1 h."
+        );
         return problems;
 
         void Require(bool holds, string problem)

@@ -58,8 +58,7 @@ internal static class FileLock
         using var handle = OperatingSystem.IsWindows()
             ? File.OpenHandle(path, share: FileShare.ReadWrite | FileShare.Delete)
             : FileSync.OpenOnUnix(path);
-        using var reader = new StreamReader(new FileStream(handle, FileAccess.Read));
-        return IsHeld(path) ? reader.ReadToEnd() : null;
+        return IsHeld(path) ? InputFile.ReadText(new FileStream(handle, FileAccess.Read), path, TextKind.Note) : null;
     }
 
     private static FileStream? TryOpen(string path, FileAccess access, FileShare share)

@@ -19,8 +19,6 @@ internal static class FileSharing
 
     public static void MoveDirectory(string from, string to) => Retry(() => Directory.Move(from, to));
 
-    public static string ReadText(string path) => Retry(() => File.ReadAllText(path));
-
     public static void Retry(Action operation) =>
         Retry(() =>
         {

@@ -17,15 +17,9 @@ internal static class InputFile
     /// <exception cref="IOException">The file is missing, or is a folder.</exception>
     public static FileStream Open(string path)
     {
-        RequireNoFolder(path);
-        return FileSharing.Retry(() => File.OpenRead(path));
-    }
-
-    /// <exception cref="IOException">The path is a folder, which .NET would report as a lack of rights.</exception>
-    public static void RequireNoFolder(string path)
-    {
-        if (Directory.Exists(path))
+        if (Directory.Exists(path)) // .NET would report a lack of rights
             throw new IOException($"{path} is a folder. Give the path of a file.");
+        return FileSharing.Retry(() => File.OpenRead(path));
     }
 
     /// <summary>Reads a file that OrleansPbft has written for itself, and that its reader validates.</summary>

@@ -41,7 +41,7 @@ public static class KeyFile
     /// </remarks>
     /// <param name="path">The key file. Missing directories are created.</param>
     /// <returns>The key pair in the file. The caller must dispose it.</returns>
-    /// <exception cref="ArgumentException"><paramref name="path"/> is null, empty or white space.</exception>
+    /// <exception cref="ArgumentException"><paramref name="path"/> is null, empty or white space, or begins with <c>~/</c>.</exception>
     /// <exception cref="CryptographicException">
     /// Users other than the owner can read or change the file, or the file is not a P-256 private key. The file is left
     /// unchanged.
@@ -51,7 +51,9 @@ public static class KeyFile
     public static KeyPair LoadOrCreate(string path)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(path);
-        if (!File.Exists(path))
+        if (TypedPath.FindProblem("The key file", path) is { } problem)
+            throw new ArgumentException(problem, nameof(path));
+        if (!Path.Exists(path))
             CreateIfMissing(Path.GetFullPath(path));
         return Load(path);
     }
@@ -107,8 +109,6 @@ public static class KeyFile
 
     private static void CreateIfMissing(string path)
     {
-        if (Directory.Exists(path))
-            throw new IOException($"{path} is a folder. Give the path of a key file, such as me.pem.");
         var directory = Directory.CreateDirectory(Path.GetDirectoryName(path)!).FullName;
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
         try

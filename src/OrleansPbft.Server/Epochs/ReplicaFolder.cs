@@ -81,7 +81,8 @@ internal sealed class ReplicaFolder : IMemberFolder
         if (!Directory.Exists(path))
         {
             problems.Add(
-                $"There is no folder '{path}'. '{LaunchCommands.Console} keys init' makes one for each organisation."
+                TypedPath.FindProblem("The member's folder", path)
+                    ?? $"There is no folder '{path}'. '{LaunchCommands.Console} keys init' makes one for each organisation."
             );
             return null;
         }
@@ -172,7 +173,7 @@ internal sealed class ReplicaFolder : IMemberFolder
     public void Configure(ConfigurationManager configuration, List<string> problems, bool withUrls = true)
     {
         var sources = ((IConfigurationBuilder)configuration).Sources;
-        var own = new ConfigurationBuilder().AddJsonFile(PathOf(ConfigFolder.Settings), optional: true).Build();
+        var own = StrictConfiguration.Load(PathOf(ConfigFolder.Settings));
         Urls = own[UrlsKey];
         var settings = new MemoryConfigurationSource
         {
@@ -214,7 +215,7 @@ internal sealed class ReplicaFolder : IMemberFolder
                 continue;
             foreach (var (key, value) in shared)
             {
-                if (!provider.TryGet(key, out var other) || other == value)
+                if (!provider.TryGet(key, out var other) || other is "" || other == value)
                     continue;
                 if (key == authorityKey && File.Current.RoleAuthority.Matches(other))
                     continue;

@@ -27,15 +27,15 @@ internal sealed class PbftOptionsValidator(AddedServices services, IServiceProvi
             problems.Add(tooSmall);
 
         var chosen = options.Service.Split(',');
-        Require(
-            chosen.All(services.Names.Contains) && chosen.Distinct(StringComparer.Ordinal).Count() == chosen.Length,
-            $"Service ('{options.Service}') must be one of {string.Join(", ", services.Names)}, or several with commas."
-                + (
-                    chosen.Contains(GrainCall.Service) && !services.Names.Contains(GrainCall.Service)
-                        ? " This program has no replicated grains. Start the silo that has them, as in: pbft cluster start FOLDER -- dotnet YOUR-SILO.dll"
-                        : ""
-                )
-        );
+        if (PbftServices.FindProblem(options.Service, [.. services.Names]) is { } unknown)
+            problems.Add(
+                unknown
+                    + (
+                        chosen.Contains(GrainCall.Service) && !services.Names.Contains(GrainCall.Service)
+                            ? " This program has no replicated grains. Start the silo that has them, as in: pbft cluster start FOLDER -- dotnet YOUR-SILO.dll"
+                            : ""
+                    )
+            );
         Require(
             !chosen.Contains(ILedger.ServiceName),
             $"No service may have the ledger's name, {ILedger.ServiceName}."
@@ -48,6 +48,8 @@ internal sealed class PbftOptionsValidator(AddedServices services, IServiceProvi
             options.ClientTimeout > TimeSpan.Zero && options.ClientTimeout <= TimeSpan.FromHours(1),
             $"ClientTimeout ({options.ClientTimeout}) must be above 0, and at most 1 h."
         );
+        if (options.JournalDirectoryProblem is { } home)
+            problems.Add(home);
         Require(options.StateCacheMiB >= 1, $"StateCacheMiB ({options.StateCacheMiB}) must be 1 or more.");
         problems.AddRange(new SessionKeyOptions { Lifetime = options.SessionKeyLifetime }.Problems());
         Require(

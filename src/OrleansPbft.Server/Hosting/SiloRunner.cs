@@ -7,6 +7,7 @@ using Orleans.Configuration;
 using OrleansPbft.Admin;
 using OrleansPbft.Client;
 using OrleansPbft.Gateway;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -143,7 +144,9 @@ internal static class SiloRunner
         if (path is not null && folder is null)
             throw PbftOptions.Invalid(found);
 
-        // The silo reads the appsettings.json that was built with it, wherever it is started.
+        // The silo reads the appsettings.json that was built with it, wherever it is started. The builder would take a
+        // file of any length, and replace invalid bytes.
+        StrictConfiguration.Load(Path.Combine(AppContext.BaseDirectory, ConfigFolder.Settings));
         var builder = WebApplication.CreateBuilder(
             new WebApplicationOptions { Args = settingArguments, ContentRootPath = AppContext.BaseDirectory }
         );

@@ -162,7 +162,8 @@ internal static class SiloWiring
             {
                 if (!options.HasChosenStorage)
                     options.JournalDirectory = ConfigFolder.Journals;
-                if (options.HasJournals)
+                // The validator refuses a path that begins with ~, so it must stay as it was written.
+                if (options is { HasJournals: true, JournalDirectoryProblem: null })
                     options.JournalDirectory = folder.PathOf(options.JournalDirectory);
             })
             .Validate(

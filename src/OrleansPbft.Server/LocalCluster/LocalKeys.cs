@@ -97,7 +97,7 @@ internal static class LocalKeys
     private static void RequireRoleAuthority(string folder, RoleAuthorityList roleAuthority)
     {
         var path = Path.Combine(folder, RoleAuthorityFile);
-        var original = File.Exists(path) ? File.ReadAllText(path).Trim() : "";
+        var original = File.Exists(path) ? InputFile.ReadText(path, TextKind.Settings).Trim() : "";
         if (roleAuthority.Matches(original))
             return;
         throw new JournalMismatchException(

@@ -1,5 +1,6 @@
 using System.Globalization;
 using OrleansPbft.Gateway;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -74,27 +75,33 @@ internal sealed class EndpointSettings
             );
         }
 
-        var pbft = configuration.GetSection(PbftOptions.Section);
-        StrictConfiguration.Bind(pbft.GetSection(HttpOptions.Section), Http, Problems);
+        StrictConfiguration.Bind(configuration, $"{PbftOptions.Section}:{HttpOptions.Section}", Http, Problems);
         Problems.AddRange(Http.Problems());
         CheckNotOnCommandLine(nameof(Http.Token), Http.Token);
         CheckNotOnCommandLine(nameof(Http.ApplicationToken), Http.ApplicationToken);
         CheckNotOnCommandLine(nameof(Http.ClientToken), Http.ClientToken);
         Open = OpenAccessSetting.Read(configuration, Problems);
 
-        StrictConfiguration.Bind(pbft.GetSection(nameof(Silos)), Silos, Problems);
+        StrictConfiguration.Bind(configuration, $"{PbftOptions.Section}:{nameof(Silos)}", Silos, Problems);
+        if (TypedPath.FindProblem("Silos:File", Silos.File) is { } home)
+            Problems.Add(home);
         if (Silos.GatewayPortOffset is < 1 or > 65_534)
             Problems.Add($"Silos:GatewayPortOffset ({Silos.GatewayPortOffset}) must be 1 to 65534.");
 
         var links = new LinksOptions();
-        StrictConfiguration.Bind(pbft.GetSection("Links"), links, Problems);
+        StrictConfiguration.Bind(configuration, $"{PbftOptions.Section}:Links", links, Problems);
         if (ReplicaAddress.TryParse(links.Listen, out var listen))
             Listen = listen;
         else if (links.Listen.Length > 0)
             Problems.Add($"Links:Listen ('{links.Listen}') must be an address and a port, such as [::]:7000.");
 
         // PbftOptionsValidator reports the problems of this section.
-        StrictConfiguration.Bind(pbft.GetSection(nameof(FaultInjection)), FaultInjection, problems: []);
+        StrictConfiguration.Bind(
+            configuration,
+            $"{PbftOptions.Section}:{nameof(FaultInjection)}",
+            FaultInjection,
+            problems: []
+        );
     }
 
     /// <summary>All problems, as sentences for the author of the configuration.</summary>

@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Options;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 using OrleansPbft.Server;
 using OrleansPbft.Services;
 
@@ -167,6 +168,8 @@ public sealed class PbftOptions
 
     internal bool HasChosenStorage => !string.IsNullOrWhiteSpace(JournalDirectory);
 
+    internal string? JournalDirectoryProblem => TypedPath.FindProblem(nameof(JournalDirectory), JournalDirectory);
+
     internal bool HasJournals =>
         HasChosenStorage && !JournalDirectory.Equals(InMemory, StringComparison.OrdinalIgnoreCase);
 
@@ -180,7 +183,7 @@ public sealed class PbftOptions
     {
         FaultInjection.Enabled = environment.IsDevelopment();
         defaults?.Invoke(this);
-        StrictConfiguration.Bind(configuration.GetSection(Section), this, ConfigurationProblems, ForeignSections);
+        StrictConfiguration.Bind(configuration, Section, this, ConfigurationProblems, ForeignSections);
     }
 
     /// <summary>The settings of the protocol, for a local cluster of <see cref="Replicas"/>.</summary>

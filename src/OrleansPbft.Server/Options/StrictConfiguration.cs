@@ -1,6 +1,6 @@
 using System.ComponentModel;
-using System.Globalization;
 using System.Reflection;
+using OrleansPbft.Admin;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
@@ -11,8 +11,23 @@ namespace OrleansPbft.Server;
 /// <remarks>The binder of .NET ignores a misspelt key, and stops at the first value that it cannot read.</remarks>
 internal static class StrictConfiguration
 {
+    /// <summary>Reads an appsettings.json. A missing file has no settings.</summary>
+    /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">The file is malformed.</exception>
+    public static IConfigurationRoot Load(string path)
+    {
+        try
+        {
+            return UserSettings.Load(path, JsonConfigurationExtensions.AddJsonStream);
+        }
+        catch (InvalidDataException wrong)
+        {
+            throw PbftOptions.Invalid([wrong.Message]);
+        }
+    }
+
     /// <summary>
-    /// Sets the properties of <paramref name="target"/> that the section names. The others keep their values.
+    /// Sets the properties of <paramref name="target"/> that the section names. The others keep their values. An empty
+    /// value counts as absent.
     /// </summary>
     /// <param name="target">
     /// An options object with public properties. A property whose type is a class, other than string, is read from a
@@ -20,13 +35,14 @@ internal static class StrictConfiguration
     /// </param>
     /// <param name="foreignSections">Sections under this one that other classes read.</param>
     public static void Bind(
-        IConfigurationSection section,
+        IConfiguration configuration,
+        string section,
         object target,
         ICollection<string> problems,
         params ReadOnlySpan<string> foreignSections
     )
     {
-        foreach (var child in section.GetChildren())
+        foreach (var child in configuration.GetSection(section).GetChildren())
         {
             if (foreignSections.Contains(child.Key, StringComparer.OrdinalIgnoreCase))
                 continue;
@@ -42,11 +58,18 @@ internal static class StrictConfiguration
             {
                 if (child.Value is { Length: > 0 })
                     problems.Add($"{child.Path} is a section, not a value.");
-                Bind(child, property.GetValue(owner)!, problems);
+                Bind(configuration, child.Path, property.GetValue(owner)!, problems);
             }
-            else
+            else if (child.Value is null)
             {
-                SetValue(child, owner, property, problems);
+                problems.Add($"{child.Path} must be {Describe(property.PropertyType)}, not a section.");
+            }
+            else if (UserSettings.ValueOf(configuration, child.Path) is { } text)
+            {
+                if (Convert(text, property.PropertyType) is { } value)
+                    property.SetValue(owner, value);
+                else
+                    problems.Add($"{child.Path} ('{text}') must be {Describe(property.PropertyType)}.");
             }
         }
     }
@@ -83,33 +106,19 @@ internal static class StrictConfiguration
 
     private static bool IsSection(Type type) => type.IsClass && type != typeof(string);
 
-    private static void SetValue(
-        IConfigurationSection child,
-        object target,
-        PropertyInfo property,
-        ICollection<string> problems
-    )
+    /// <returns>Null if the text is no value of the type.</returns>
+    private static object? Convert(string text, Type type)
     {
-        if (child.Value is not { } text)
-        {
-            problems.Add($"{child.Path} must be {Describe(property.PropertyType)}, not a section.");
-            return;
-        }
-
+        if (type == typeof(TimeSpan))
+            return Duration.TryParse(text, out var duration) ? duration : null;
         try
         {
-            property.SetValue(
-                target,
-                TypeDescriptor
-                    .GetConverter(property.PropertyType)
-                    .ConvertFromString(null, CultureInfo.InvariantCulture, text)
-            );
+            return TypeDescriptor.GetConverter(type).ConvertFromInvariantString(text);
         }
         catch (Exception refusal)
             when (refusal is ArgumentException or FormatException or OverflowException or NotSupportedException)
         {
-            // Type converters have no Try method, and the exception's type depends on the converter.
-            problems.Add($"{child.Path} ('{text}') must be {Describe(property.PropertyType)}.");
+            return null; // type converters have no Try method, and the exception's type depends on the converter
         }
     }
 
@@ -117,7 +126,7 @@ internal static class StrictConfiguration
         type == typeof(int) ? "a whole number"
         : type == typeof(double) ? "a number"
         : type == typeof(bool) ? "true or false"
-        : type == typeof(TimeSpan) ? "a time as hours:minutes:seconds"
+        : type == typeof(TimeSpan) ? "a time as hours:minutes:seconds, such as 00:00:30, or 1.00:00:00 for a day"
         : "a string";
 
     private static string Suggest(object target, string key)

@@ -202,8 +202,13 @@ internal sealed class ClusterFile
     /// No replica may run with the result.
     /// </summary>
     /// <inheritdoc cref="Load" path="/exception"/>
-    public static ClusterFile LoadTrustAnchor(string path) =>
-        Read(path, static json => Of(Decode(json, acceptsRc3: true)));
+    public static ClusterFile LoadTrustAnchor(string path) => Read(path, ParseTrustAnchor);
+
+    /// <inheritdoc cref="LoadTrustAnchor"/>
+    public static ClusterFile ParseTrustAnchor(string json) => Of(Decode(json, acceptsRc3: true));
+
+    /// <summary>True for a saved response to <c>GET /v1/cluster</c>, which people also call cluster.json.</summary>
+    public static bool IsResponse(string json) => json.Contains("\"clusterId\"", StringComparison.Ordinal);
 
     /// <summary>
     /// Reads the file in a member's or client's own folder. A long history is verified only once. An HMAC of the
@@ -276,7 +281,8 @@ internal sealed class ClusterFile
         return file.WithAll(content.Epochs);
     }
 
-    private static T Read<T>(string path, Func<string, T> parse)
+    /// <summary>Reads and parses a file that describes a cluster, and names the file in each error.</summary>
+    public static T Read<T>(string path, Func<string, T> parse)
     {
         var json = InputFile.ReadText(path, TextKind.Cluster);
         try
@@ -303,6 +309,11 @@ internal sealed class ClusterFile
         }
         catch (Exception wrong) when (wrong is JsonException or InvalidOperationException)
         {
+            if (IsResponse(json))
+                throw new InvalidDataException(
+                    $"It is a response of /v1/cluster, which lacks the founders' signatures. Give the {ConfigFolder.Cluster} from a member's or a client's folder.",
+                    wrong
+                );
             // An InvalidOperationException comes from a JSON string with an unpaired surrogate.
             RequireVersion(VersionIn(json)); // another format version has other JSON properties
             throw new InvalidDataException($"The cluster file is not valid: {wrong.Message}", wrong);

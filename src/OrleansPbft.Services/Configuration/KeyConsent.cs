@@ -56,7 +56,7 @@ public sealed class KeyConsent
     /// <returns>The consent. Only the replicas verify its signature.</returns>
     /// <exception cref="FormatException">The text is not a consent.</exception>
     public static KeyConsent Parse(string text) =>
-        TryParse(text, out var consent)
+        TryParse(text?.Trim(), out var consent)
             ? consent
             : throw new FormatException("The text is not a key's consent, as 'pbft keys consent' prints it.");
 

@@ -163,9 +163,13 @@ internal sealed record LedgerCheckpoint(string Origin, long Size, Digest Root)
 /// <remarks>All readers throw an <see cref="InvalidDataException"/> that names the field.</remarks>
 internal static class NoteEncoding
 {
+    private const int MaxLines = 256; // a receipt has at most 64 hashes and 100 signatures
+
     /// <summary>Splits a text into lines. Shells, mail and Git may have changed the line endings.</summary>
     public static string[] SplitLines(string text) =>
-        text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
+        text.AsSpan().TrimEnd("\r\n").Count('\n') >= MaxLines
+            ? throw new InvalidDataException($"It has more than {MaxLines} lines.")
+            : text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
 
     public static long ReadNumber(string text, string field) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)

@@ -60,7 +60,7 @@ public sealed class CommandsTests(PatientSilo cluster) : IClassFixture<PatientSi
     [Theory]
     [InlineData("@/etc/hostname")]
     [InlineData("@nosuch")]
-    [InlineData("-x")]
+    [InlineData("-5")]
     [InlineData("")]
     [InlineData("[suggest]")]
     public async Task A_value_is_taken_literally(string value)

@@ -47,7 +47,7 @@ public sealed class DocsCommandTests
 
     [Theory]
     [InlineData("Did you mean 'health'?", "helth")]
-    [InlineData("It has: exit-codes, output", "console", "nothing")]
+    [InlineData("It has: input, exit-codes, output", "console", "nothing")]
     public async Task An_unknown_page_or_section_is_refused_with_advice(string advice, params string[] target)
     {
         var run = await ConsoleRun.OfAsync(["docs", .. target]);

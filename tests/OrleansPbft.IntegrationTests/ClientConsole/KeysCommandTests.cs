@@ -111,7 +111,7 @@ public sealed class KeysCommandTests : IDisposable
             "--out",
             Out,
             "--service",
-            "Counter",
+            "Grains",
             "--access",
             "open",
             "--option",
@@ -131,7 +131,7 @@ public sealed class KeysCommandTests : IDisposable
         Assert.Equal((ExitCode.Done, ""), (run.ExitCode, run.Errors));
         var file = ClusterFile.Load(Path.Combine(Out, "cluster.json")).Current;
         Assert.Equal(
-            ("Counter", AccessMode.Open, 512, 7),
+            ("Grains", AccessMode.Open, 512, 7),
             (file.Service, file.Access, file.Options.LogWindow, file.Options.MaxSessions)
         );
         Assert.Equal(

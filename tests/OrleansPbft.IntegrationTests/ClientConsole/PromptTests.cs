@@ -51,12 +51,26 @@ public sealed class PromptTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_line_with_an_open_quote_is_not_executed()
+    public async Task A_script_ends_at_an_open_quote_because_the_next_lines_may_be_its_value()
     {
-        var run = await RunAsync(["--endpoint", _cluster.Address], "put a b \"c", "get a");
+        var run = await RunAsync(
+            ["--endpoint", _cluster.Address],
+            "put drafts 1",
+            "put todo \"Friday:",
+            "delete drafts",
+            "go home\""
+        );
 
         Assert.Equal(ExitCode.Usage, run.ExitCode);
-        Assert.Equal("A quote (\") is not closed. Nothing was sent.\nThere is no entry 'a'.\n", run.Errors);
+        Assert.Equal(
+            "Line 2: A quote (\") is not closed. Nothing was sent. The script ends before that line.\n",
+            run.Errors
+        );
+        Assert.StartsWith(
+            "drafts = 1\n",
+            (await RunAsync(["--endpoint", _cluster.Address], "get drafts")).Output,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -382,7 +382,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
 
     private long PinnedSize() =>
         File.Exists(Checkpoint)
-            ? long.Parse(FileSharing.ReadText(Checkpoint).Split('\n')[1], CultureInfo.InvariantCulture)
+            ? long.Parse(InputFile.ReadText(Checkpoint, TextKind.Note).Split('\n')[1], CultureInfo.InvariantCulture)
             : 0;
 
     /// <summary>Runs an audit, and returns the ledger size of the checkpoint that the audit has pinned.</summary>

@@ -175,7 +175,7 @@ public sealed class ProtocolOptionsTests
             Seconds(0.03).Ticks,
             Seconds(3600).Ticks
         ),
-        ("MaxTimestampSkew", Default, static (o, v) => o with { MaxTimestampSkew = new(v) }, 1, null),
+        ("MaxTimestampSkew", Default, static (o, v) => o with { MaxTimestampSkew = new(v) }, 1, Seconds(3600).Ticks),
     ];
 
     [Fact]

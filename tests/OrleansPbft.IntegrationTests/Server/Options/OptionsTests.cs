@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using OrleansPbft.Server.Tests.Support;
@@ -240,7 +241,7 @@ public sealed class OptionsTests
             "Pbft:CheckpointIntervall is not a setting. Did you mean CheckpointInterval?",
             "LogWindow (200) must be at least twice",
             "Pbft:MaxBatchSize ('many') must be a whole number.",
-            "Pbft:MaxBatchDelay ('2 ms') must be a time as hours:minutes:seconds.",
+            "Pbft:MaxBatchDelay ('2 ms') must be a time as hours:minutes:seconds",
             "Pipeline (0) must be",
             "ClientTimeout (00:00:00) must be",
             "Pbft:Telemetry:Console ('maybe') must be true or false.",
@@ -257,6 +258,44 @@ public sealed class OptionsTests
         Assert.Equal(expected.Length, refusal.Failures.Count());
         Assert.All(expected, problem =>
             Assert.Contains(refusal.Failures, failure => failure.StartsWith(problem, StringComparison.Ordinal))
+        );
+    }
+
+    [Theory]
+    [InlineData("MaxTimestampSkew", "30", "must be a time as")]
+    [InlineData("MaxTimestampSkew", "00:30", "must be a time as")]
+    [InlineData("MaxTimestampSkew", "24:00:00", "must be a time as")]
+    [InlineData("MaxTimestampSkew", "1:00:00:00", "must be a time as")]
+    [InlineData("MaxTimestampSkew", "1.00:00:00", "at most 1 h")]
+    [InlineData("JournalDirectory", "~/data", "begins with ~")]
+    public void The_meaning_of_a_setting_is_never_guessed(string name, string value, string problem)
+    {
+        var refusal = Assert.Throws<OptionsValidationException>(() => Bind(new() { [$"Pbft:{name}"] = value }));
+
+        Assert.Contains(problem, Assert.Single(refusal.Failures), StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void An_empty_setting_hides_neither_an_earlier_source_nor_a_default()
+    {
+        var configuration = new ConfigurationBuilder()
+            .AddCommandLine(["--Pbft:JournalDirectory=data", "--Pbft:Monitoring:Urls=http://127.0.0.1:9464"])
+            .AddCommandLine([
+                "--Pbft:JournalDirectory=",
+                "--Pbft:Monitoring:Urls=",
+                "--Pbft:Service=",
+                "--Pbft:Replicas=",
+            ])
+            .Build();
+        var options = new PbftOptions { Service = "Grains" };
+        List<string> problems = [];
+
+        StrictConfiguration.Bind(configuration, PbftOptions.Section, options, problems);
+
+        Assert.Empty(problems);
+        Assert.Equal(
+            ("data", "http://127.0.0.1:9464", "Grains", 4),
+            (options.JournalDirectory, options.Monitoring.Urls, options.Service, options.Replicas)
         );
     }
 

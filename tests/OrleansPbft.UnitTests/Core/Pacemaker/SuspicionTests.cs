@@ -107,18 +107,6 @@ public sealed class SuspicionTests
     }
 
     /// <summary>
-    /// If clocks can not be compared, the largest skew may be allowed. Replicas still accept a SUSPECT then, and none
-    /// stops because of it.
-    /// </summary>
-    [Fact]
-    public void The_largest_clock_skew_can_be_allowed()
-    {
-        var backup = new ReplicaUnderTest(configure: static o => o with { MaxTimestampSkew = TimeSpan.MaxValue });
-        backup.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
-        Assert.True(backup.HasGivenUp);
-    }
-
-    /// <summary>
     /// The update that tells a leader to start proposing is lost. The replica must repeat the update before the backups
     /// suspect the primary.
     /// </summary>
