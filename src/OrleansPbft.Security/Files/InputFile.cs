@@ -39,8 +39,7 @@ internal static class InputFile
         {
             while (reader.ReadBlock(block) is > 0 and var count)
             {
-                if (!IsText(block.AsSpan(0, count), reader))
-                    throw new DecoderFallbackException();
+                RequireText(block.AsSpan(0, count), reader);
                 if (text.Length + count > kind.MaxBytes) // a pipe has no length, and each character takes a byte or more
                     throw TooLong();
                 if (text.Length == TextKind.HeadChars && !$"{text}".Contains(kind.Marker, StringComparison.Ordinal))
@@ -66,7 +65,13 @@ internal static class InputFile
     /// Finds the faults that the decoder lets through. UTF-16 without a byte order mark is valid UTF-8 with NULs, and
     /// the decoder that a mark of UTF-16 selects replaces invalid bytes with U+FFFD.
     /// </summary>
-    internal static bool IsText(ReadOnlySpan<char> text, TextReader source) =>
-        !text.Contains('\0')
-        && (source is not StreamReader { CurrentEncoding: not UTF8Encoding } || !text.Contains('\uFFFD'));
+    /// <exception cref="DecoderFallbackException">The text has such a fault.</exception>
+    public static void RequireText(ReadOnlySpan<char> text, TextReader source)
+    {
+        if (
+            text.Contains('\0')
+            || (source is StreamReader { CurrentEncoding: not UTF8Encoding } && text.Contains('\uFFFD'))
+        )
+            throw new DecoderFallbackException();
+    }
 }

@@ -7,6 +7,9 @@ namespace OrleansPbft.Security;
 /// <param name="name">What errors call the text.</param>
 internal sealed class LineReader(TextReader text, string name, int maxChars)
 {
+    // A read of several characters could wait for a pipe although a whole line has arrived.
+    private readonly char[] _block = new char[text is StreamReader { BaseStream.CanSeek: true } ? 1024 : 1];
+    private Memory<char> _unread;
     private bool _followsReturn;
 
     /// <summary>The number of the line that was read last, from 1.</summary>
@@ -16,39 +19,43 @@ internal sealed class LineReader(TextReader text, string name, int maxChars)
     /// <exception cref="InvalidDataException">The line is too long, or is not text. Read no further.</exception>
     public string? ReadLine()
     {
+        var line = new StringBuilder(); // it grows without a copy, so a line at the limit is in memory once
+        if (_followsReturn && Peek() is ['\n', ..])
+            _unread = _unread[1..];
+        var end = -1;
+        while (end < 0 && Peek() is [_, ..] next)
+        {
+            end = next.IndexOfAny('\n', '\r');
+            var length = end < 0 ? next.Length : end;
+            if (line.Length + length > maxChars)
+                throw new InvalidDataException(
+                    FormattableString.Invariant(
+                        $"Line {Number + 1} of {name} is too long. The limit is {maxChars:N0} characters."
+                    )
+                );
+            line.Append(next[..length]);
+            _followsReturn = next[length..] is ['\r', ..];
+            _unread = end < 0 ? default : _unread[(end + 1)..];
+        }
+
+        if (end < 0 && line.Length == 0)
+            return null;
         Number++;
+        return line.ToString();
+    }
+
+    private ReadOnlySpan<char> Peek()
+    {
         try
         {
-            var line = new StringBuilder(capacity: 256); // it grows without a copy, so a line at the limit is in memory once
-            // A read of several characters could wait for a pipe although a whole line has arrived.
-            var next = text.Read();
-            if (_followsReturn && next == '\n')
-                next = text.Read();
-            for (; next is not (-1 or '\n' or '\r'); next = text.Read())
-            {
-                if (line.Length == maxChars)
-                    throw new InvalidDataException(
-                        FormattableString.Invariant(
-                            $"Line {Number} of {name} is too long. The limit is {maxChars:N0} characters."
-                        )
-                    );
-                line.Append((char)next);
-            }
-
-            _followsReturn = next == '\r';
-            if (next == -1 && line.Length == 0)
-            {
-                Number--;
-                return null;
-            }
-
-            var whole = line.ToString();
-            return InputFile.IsText(whole, text) ? whole : throw new DecoderFallbackException();
+            if (_unread.IsEmpty)
+                InputFile.RequireText((_unread = _block.AsMemory(0, text.Read(_block, 0, _block.Length))).Span, text);
+            return _unread.Span;
         }
         catch (DecoderFallbackException) // the decoder reads ahead
         {
             throw new InvalidDataException(
-                $"Line {Number} of {name}, or one shortly after it, is not UTF-8. Save the text as UTF-8."
+                $"Line {Number + 1} of {name}, or one shortly after it, is not UTF-8. Save the text as UTF-8."
             );
         }
     }

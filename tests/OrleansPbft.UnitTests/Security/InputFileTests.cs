@@ -32,6 +32,10 @@ public sealed class InputFileTests
 
         Assert.Equal(Text, InputFile.ReadText(new MemoryStream(bytes), "a.txt", Small));
         Assert.Equal(["put Müller 1", "put 名 😀", "", "last"], ReadLines(new MemoryStream(bytes)));
+        Assert.Equal(
+            ReadLines(new MemoryStream(bytes)),
+            ReadLines(PipeReader.Create(new MemoryStream(bytes)).AsStream())
+        );
     }
 
     [Theory]
