@@ -65,6 +65,11 @@ public sealed class ClusterInfo
     /// <summary>The epoch's configuration; null for a local cluster, which has only one epoch.</summary>
     internal ClusterConfiguration? Configuration { get; }
 
+    internal bool IsLocal => Configuration is null;
+
+    /// <summary>The id of the cluster from which this one was recovered, if any.</summary>
+    internal string? RecoveredFrom => Configuration?.Settings.GetValueOrDefault(Setting.RecoveredFrom);
+
     /// <summary>
     /// All epochs up to this one. Null for a local cluster, and for an epoch that is only proposed. The founders'
     /// signatures are there only if this instance came from a cluster file.

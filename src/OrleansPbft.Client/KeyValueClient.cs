@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft;
@@ -68,7 +69,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
         ReadOnlyMemory<byte> value,
         long? ifVersion = null,
         CancellationToken cancellationToken = default
-    ) => SubmitAsync(KeyValueOperation.Put(key, value.Span, ifVersion), cancellationToken);
+    ) => WriteAsync(KeyValueOperation.Put(key, value.Span, ifVersion), cancellationToken);
 
     /// <summary>Deletes a key and its value.</summary>
     /// <param name="key">The key: 1 to 1,024 bytes in UTF-8, without ASCII control characters.</param>
@@ -87,7 +88,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
         string key,
         long? ifVersion = null,
         CancellationToken cancellationToken = default
-    ) => SubmitAsync(KeyValueOperation.Delete(key, ifVersion), cancellationToken);
+    ) => WriteAsync(KeyValueOperation.Delete(key, ifVersion), cancellationToken);
 
     /// <summary>
     /// Atomically adds <paramref name="by"/> to a 64-bit integer that is stored as decimal text. A missing key counts
@@ -111,7 +112,7 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
         string key,
         long by = 1,
         CancellationToken cancellationToken = default
-    ) => SubmitAsync(KeyValueOperation.Increment(key, by), cancellationToken);
+    ) => WriteAsync(KeyValueOperation.Increment(key, by), cancellationToken);
 
     /// <summary>Reads one page of entries, sorted by the UTF-8 bytes of their keys.</summary>
     /// <param name="prefix">The prefix that the keys must have. An empty prefix matches all keys.</param>
@@ -152,6 +153,11 @@ public sealed class KeyValueClient(IPbftClient client, string service = nameof(K
         ordered
             ? await SubmitAsync(operation, cancellationToken)
             : KeyValueAnswer.Of(await _client.QueryAsync([operation], cancellationToken));
+
+    private Task<KeyValueAnswer> WriteAsync(byte[] operation, CancellationToken cancellationToken) =>
+        OrleansTransaction.IsActive
+            ? Task.FromException<KeyValueAnswer>(OrleansTransaction.Refuse(nameof(KeyValueClient)))
+            : SubmitAsync(operation, cancellationToken);
 
     private async Task<KeyValueAnswer> SubmitAsync(byte[] operation, CancellationToken cancellationToken) =>
         KeyValueAnswer.Of(await _client.SubmitAsync([operation], cancellationToken));

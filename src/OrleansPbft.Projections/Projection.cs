@@ -305,15 +305,17 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <exception cref="InvalidOperationException">This process must leave the tables alone.</exception>
     private bool IsOwn(ProjectionPosition stored, Connection connection)
     {
+        // A developer's local cluster may start empty each time. Any other cluster may be one that is meant for tests.
+        var isSuccessor = connection.Predecessor == stored.Cluster || (connection.IsLocal && _store.IsSqlite);
+        if (stored.Cluster != connection.Cluster && (!isSuccessor || _followedCluster == connection.Cluster))
+            throw new InvalidOperationException(
+                $"The tables belong to the cluster {stored.Cluster}, and this process follows {connection.Cluster}. Give it another database. To move the tables to this cluster, stop their other processes, and delete the row {Name} of {nameof(ProjectionPosition)}."
+            );
         if (stored.Version < _definition.Version)
             return false;
         if (!_definition.Matches(stored))
             throw new InvalidOperationException(
                 $"The tables were filled by version {stored.Version} of the projection ({stored.Source}), and this is version {_definition.Version} ({_definition.Description}). If this process is outdated, stop it. Otherwise set its projection.Version to {stored.Version + 1L}."
-            );
-        if (stored.Cluster != connection.Cluster && _followedCluster == connection.Cluster)
-            throw new InvalidOperationException(
-                $"A process of the cluster {stored.Cluster} has taken over the tables. Stop the process that has the wrong cluster, and restart the other."
             );
         return stored.Cluster == connection.Cluster;
     }
@@ -469,6 +471,10 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     {
         /// <summary>The cluster's id; empty for a stand-in in a test.</summary>
         public string Cluster => $"{client.Signer.Cluster?.Id}";
+
+        public bool IsLocal => client.Signer.Cluster?.IsLocal != false;
+
+        public string? Predecessor => client.Signer.Cluster?.RecoveredFrom;
 
         public ChangeReader CreateReader() => new(client, sources);
 

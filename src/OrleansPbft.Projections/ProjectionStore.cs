@@ -30,6 +30,8 @@ internal sealed class ProjectionStore(
 
     private string[] _tables = []; // of the mappings, quoted
 
+    public bool IsSqlite { get; private set; }
+
     /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
     public async Task PrepareAsync(bool createsTables, CancellationToken stop)
     {
@@ -38,6 +40,7 @@ internal sealed class ProjectionStore(
             throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {name}.");
         foreach (var mapping in mappings)
             mapping.Prepare(database);
+        IsSqlite = database.Database.IsSqlite();
         var sql = database.GetService<ISqlGenerationHelper>();
         _tables =
         [

@@ -51,7 +51,7 @@ internal sealed class StoredRoutes(Pair<GeneratedProgram> programs, DirectoryInf
         await client.GetProbe(new(tester), transfer.Key).PutText(transfer.Cell.Use, transfer.Sent);
         if (transfer.Cell.Use == Use.Result)
             await client.GetAsync(new(tester), transfer.Key, Use.Result, callId: transfer.Key);
-        return tester.Export();
+        return tester.Export().Replace(GrainImport.TestDataLine, "", StringComparison.Ordinal);
     }
 
     /// <summary>

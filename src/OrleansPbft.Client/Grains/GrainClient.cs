@@ -73,7 +73,15 @@ internal sealed class GrainClient(IPbftClient client)
         CancellationToken cancellationToken
     ) =>
         HistoryJson.Decode(
-            (await AskAsync(GrainCall.ReadHistory(grain, key, query), isReadOnly: true, cancellationToken)).Json.Span
+            (
+                await AskAsync(
+                    GrainCall.ReadHistory(grain, key, query, withRetired: true),
+                    isReadOnly: true,
+                    cancellationToken
+                )
+            )
+                .Json
+                .Span
         );
 
     /// <summary>

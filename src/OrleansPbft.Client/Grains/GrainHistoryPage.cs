@@ -357,6 +357,14 @@ internal static class HistoryJson
 
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
 
-    public static GrainHistoryPage Decode(ReadOnlySpan<byte> json) =>
-        JsonSerializer.Deserialize<GrainHistoryPage>(json, Options) ?? throw new JsonException();
+    /// <summary>Reads a page, and moves its <see cref="GrainHistoryPage.Retired"/> to its events.</summary>
+    public static GrainHistoryPage Decode(ReadOnlySpan<byte> json)
+    {
+        var page = JsonSerializer.Deserialize<GrainHistoryPage>(json, Options) ?? throw new JsonException();
+        if (page.Retired is not { } retired)
+            return page;
+        foreach (var published in page.Entries.SelectMany(static entry => entry.Events ?? []))
+            published.Retired = retired.GetValueOrDefault(published.FullName);
+        return page with { Retired = null };
+    }
 }

@@ -1,4 +1,3 @@
-using Orleans.Transactions;
 using OrleansPbft.Client;
 using OrleansPbft.Services;
 
@@ -21,13 +20,6 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
     public static ValueReader CreateReader(IGrainReferenceFactory? references, SkippedMembers? skipped = null) =>
         new(references, IsExact: true) { SkipsUnknownMembers = true, Skipped = skipped };
 
-    /// <summary>Makes the exception for a write inside an Orleans transaction, which a grain or a client has begun.</summary>
-    public static NotSupportedException RefuseInTransaction(string method) =>
-        new(
-            $"{method} was called inside an Orleans transaction, whose abort could not undo the call. The call was not sent. "
-                + "Call it outside of the transaction, or make the calling grain a replicated one too: all calls that it makes are one transaction."
-        );
-
     public sealed override object CreateReference(Type contract, GrainPath grain) =>
         GrainProxy.Create(this, GrainInterface.Of(contract), grain);
 
@@ -38,8 +30,8 @@ internal abstract class RemoteGrainFactory : GrainFactoryBase
         string? callId
     )
     {
-        if (!method.IsReadOnly && ExecutionScope.Current is null && TransactionContext.GetTransactionInfo() is not null)
-            throw RefuseInTransaction($"{method.Info.DeclaringType!.Name}.{method.Info.Name}");
+        if (!method.IsReadOnly && ExecutionScope.Current is null && OrleansTransaction.IsActive)
+            throw OrleansTransaction.Refuse($"{method.Info.DeclaringType!.Name}.{method.Info.Name}");
         GrainCall call;
         try
         {

@@ -10,13 +10,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Getter">The <see cref="OwnersGetter.Id"/> of the code that has computed the owners; null if that is unknown.</param>
 /// <param name="Since">When the grain was made; null if that is unknown.</param>
 /// <param name="Former">Identifies the rows of the key's <see cref="FormerOwners"/>; null if it has none.</param>
-[StoredAsArray(Added = 3)]
+/// <param name="FollowsKey">True if the grain predates the getter, so that its key has owned all before <paramref name="Since"/>.</param>
+[StoredAsArray(Added = 4)]
 internal sealed record StoredOwners(
     string[] Current,
     string[]? Earlier,
     long? Getter = null,
     Moment? Since = null,
-    long? Former = null
+    long? Former = null,
+    bool? FollowsKey = null
 )
 {
     /// <summary>Lists those who may read the grain's history, events and calls.</summary>
@@ -74,9 +76,10 @@ internal sealed class OwnerStore(ServiceState state, GrainClasses classes, int f
             return isAllowed ? Tenure.Always : [];
         if (Find(grain, key!) is not { } stored)
             return [];
+        var since = stored.FollowsKey is true && Matches(key, client) ? null : stored.Since;
         Tenure[] present =
             IsAmong(stored.ListReadersOfPast(), client) && IsCurrent(grain, key!, stored)
-                ? [new(stored.Since ?? default, Until: null)]
+                ? [new(since ?? default, Until: null)]
                 : [];
         if (stored.Former is not { } id)
             return present;

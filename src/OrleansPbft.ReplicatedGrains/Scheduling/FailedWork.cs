@@ -52,6 +52,9 @@ internal sealed class FailedWorkStore(ServiceState state)
     /// <summary>The prefix of a grain's <see cref="FailedCall"/>s.</summary>
     public static string CallsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}call/";
 
+    /// <summary>The key of the position at which a grain with failed work has last ended.</summary>
+    public static string EndOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}end";
+
     /// <summary>The prefix of a grain's <see cref="StreamGap"/>s.</summary>
     public static string GapsOf(GrainPath grain) => $"{ByGrain}{grain.Prefix}gap/";
 
@@ -61,6 +64,15 @@ internal sealed class FailedWorkStore(ServiceState state)
             .Select(key => state.GetExisting<FailedWork>(ById + key, "listed work is stored"));
 
     public FailedWork? Find(EventPosition id) => state.Get<FailedWork>(ById + id.ToSortable());
+
+    /// <summary>Records that a grain has ended, so that a later grain of its key gets none of its failed work.</summary>
+    public void OnEnded(GrainPath grain, GrainOperation operation)
+    {
+        if (state.Keys(CallsOf(grain)).Any())
+            state.Put(EndOf(grain), operation.NextPosition());
+    }
+
+    public bool HasLostReceiver(FailedWork failed) => failed.Id < state.Get<EventPosition>(EndOf(failed.Work.Path));
 
     /// <summary>Stores work that has failed, or a gap if there is no room for it. Returns false for a gap.</summary>
     public bool Keep(TakenWork taken, string error)
@@ -94,6 +106,8 @@ internal sealed class FailedWorkStore(ServiceState state)
         state.DeleteExisting(KeyOf(failed), "failed work ends once");
         foreach (var key in failed.Missed > 0 ? [GapKeyOf(failed.Work)] : CallKeysOf(failed))
             state.DeleteExisting(key, "failed work is indexed by its grains");
+        foreach (var grain in GrainsOf(failed).Where(grain => !state.Keys(CallsOf(grain)).Any()))
+            state.Delete(EndOf(grain));
         AddToCount(failed, -1);
     }
 
@@ -101,14 +115,13 @@ internal sealed class FailedWorkStore(ServiceState state)
 
     private static string GapKeyOf(ScheduledWork work) => GapsOf(work.Path) + StoredRecords.DigestOf(work.Channel!);
 
+    private static GrainPath[] GrainsOf(FailedWork failed) =>
+        failed.Work is OneWayCall call && GrainPath.Parse(call.Sender!) is { } sender && sender != call.Path
+            ? [call.Path, sender]
+            : [failed.Work.Path];
+
     private static IEnumerable<string> CallKeysOf(FailedWork failed) =>
-        new[]
-        {
-            failed.Work.Path,
-            failed.Work is OneWayCall call ? GrainPath.Parse(call.Sender!)!.Value : failed.Work.Path,
-        }
-            .Distinct()
-            .Select(grain => CallsOf(grain) + failed.Id.ToSortable());
+        GrainsOf(failed).Select(grain => CallsOf(grain) + failed.Id.ToSortable());
 
     private void Add(FailedWork failed)
     {

@@ -62,6 +62,10 @@ internal sealed class FailedWorkCalls(GrainTransaction transaction)
             );
         if (failed.Member is { } charged && charged != member && transaction.Members.Names.Contains(charged))
             throw new OperationRejectedException($"Only {charged}, which is charged for this work, may retry it.");
+        if (_store.HasLostReceiver(failed))
+            throw new OperationRejectedException(
+                $"{failed.Work.Path} was deleted after this work had failed, and another grain must not get it. Discard it."
+            );
         if (failed.Work.FindObstacleToRetry(transaction) is { } obstacle)
             throw new OperationRejectedException($"{obstacle} Discard it.");
         _store.Remove(failed);

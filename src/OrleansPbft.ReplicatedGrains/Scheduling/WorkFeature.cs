@@ -25,6 +25,16 @@ internal sealed class WorkFeature : CallFeature
             new HeldWork(grain.Transaction.State).RequireTurn(grain.Transaction, grain.Path);
     }
 
+    /// <remarks>Without an override of the owners, a grain that has only cleared its states goes on with the same owner.</remarks>
+    public override void OnSaved(GrainActivation grain, Invocation call)
+    {
+        if (
+            grain is { Exists: true, Record.Members: [], Transaction.Call.Ordered: { KeepsWork: true } ordered }
+            && (grain.IsDeleted || grain.Class.NamesOwners)
+        )
+            new FailedWorkStore(grain.Transaction.State).OnEnded(grain.Path, ordered);
+    }
+
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call is { Name: nameof(GrainCall.DecideWork), MayWrite: true }
             ? ServiceJson.Encode(
@@ -42,7 +52,7 @@ internal sealed class WorkFeature : CallFeature
                 )
                 .CountBy(static failed => failed.Method)
                 .Select(static method =>
-                    $"It cannot retry {Removal.DescribeCount(method.Value, "failed call")} of {method.Key}. Retry or discard them first, with 'pbft grains failed'."
+                    $"Nobody can retry {Removal.DescribeCount(method.Value, "failed call")} of {method.Key}. Retry or discard them first, with 'pbft grains failed'."
                 )
         );
 }

@@ -233,16 +233,17 @@ internal sealed class WorkStore(ServiceState state)
             .ConvertAll(static entry => WaitingCall.Of(entry.Value));
         var held = ReadFirst<HeldHead>(HeldWork.Heads + grain.Prefix)
             .ConvertAll(static entry => HeldCall.Of(entry.Value));
-        var failed = ReadFirst<FailedCall>(FailedWorkStore.CallsOf(grain)).ConvertAll(static entry => entry.Value);
+        var end = ReadFirst<EventPosition>(FailedWorkStore.EndOf(grain)) is [var row] ? row.Value.ToSortable() : "";
+        var failed = ReadFirst<FailedCall>(FailedWorkStore.CallsOf(grain), end).ConvertAll(static entry => entry.Value);
         var gaps = ReadFirst<StreamGap>(FailedWorkStore.GapsOf(grain)).ConvertAll(static entry => entry.Value);
         var work = new GrainWork(reminders, calls, held, failed, gaps, hasMore);
         return work.IsEmpty && !hasMore ? null : work;
 
-        List<(string Key, T Value)> ReadFirst<T>(string prefix)
+        List<(string Key, T Value)> ReadFirst<T>(string prefix, string from = "")
         {
             List<(string, T)> entries = [];
             var size = 0;
-            foreach (var (key, bytes) in state.RangeBytes(prefix))
+            foreach (var (key, bytes) in state.RangeBytes(prefix, from))
             {
                 copy?.PutBytes(key, bytes.Span);
                 size += bytes.Length;

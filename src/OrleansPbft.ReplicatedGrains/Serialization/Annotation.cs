@@ -41,6 +41,12 @@ internal sealed record Annotation(bool IsNeverNull, Annotation[] Parts)
         return read with { IsNeverNull = read.IsNeverNull && !MayStayNull(declared) };
     }
 
+    /// <summary>Gets the property of a backing field, whose annotation that field has; null for another field.</summary>
+    public static PropertyInfo? PropertyOf(FieldInfo field) =>
+        field.Name.Split('<', '>') is [_, var name, "k__BackingField"]
+            ? field.DeclaringType!.GetProperty(name, TypeMember.Own)
+            : null;
+
     public override string ToString() => $"{(IsNeverNull ? '!' : '?')}<{string.Concat<Annotation>(Parts)}>";
 
     private static T DefinitionOf<T>(T member)
@@ -56,17 +62,11 @@ internal sealed record Annotation(bool IsNeverNull, Annotation[] Parts)
             || declared.IsDefined(typeof(MaybeNullAttribute), false)
         );
 
-    /// <summary>A backing field has its property's annotation, even behind a getter such as <c>field ??= []</c>.</summary>
     private static bool MayStayNull(FieldInfo field) =>
         AdmitsNull(field)
         || (
-            field.Name.Split('<', '>') is [_, var name, "k__BackingField"]
-            && field.DeclaringType!.GetProperty(name, TypeMember.Own) is { } property
-            && (
-                property.GetMethod?.IsDefined(typeof(CompilerGeneratedAttribute)) == false
-                || AdmitsNull(property.GetMethod?.ReturnParameter)
-                || AdmitsNull(property.SetMethod?.GetParameters()[^1])
-            )
+            PropertyOf(field) is { } property
+            && (AdmitsNull(property.GetMethod?.ReturnParameter) || AdmitsNull(property.SetMethod?.GetParameters()[^1]))
         );
 
     /// <summary>Gets a flag for each part of a declared type, or one flag for all parts.</summary>

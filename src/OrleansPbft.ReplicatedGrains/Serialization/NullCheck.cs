@@ -2,16 +2,19 @@ using System.Collections;
 using System.Collections.Concurrent;
 using System.Reflection;
 using System.Runtime.CompilerServices;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds a null in a part of a value whose declaration allows none. Thread-safe.</summary>
 /// <remarks>
-/// The value must have passed its codec, which has refused cycles, and has charged for the size. No code of the
-/// application runs.
+/// The value must have passed its codec, which has refused cycles, and has charged for the size. Of the
+/// application's code, only the getter of a field that is null runs.
 /// </remarks>
 internal sealed class NullCheck
 {
+    private static readonly ConditionalWeakTable<Codec, NullCheck> OfTypes = [];
+
     private readonly ConcurrentDictionary<(Codec, string), NullCheck> _known; // so that a recursive type has few checks
     private readonly Codec _codec;
     private readonly Annotation _declared;
@@ -56,6 +59,10 @@ internal sealed class NullCheck
     public static NullCheck? Of(ParameterInfo parameter, Codec codec) =>
         new NullCheck(codec, Annotation.Of(parameter), []) is { _hasReferences: true } check ? check : null;
 
+    /// <summary>Checks the members of a type that no parameter declares, such as that of a stream's items.</summary>
+    public static NullCheck Of(Codec codec) =>
+        OfTypes.GetValue(codec, static codec => new(codec, Annotation.Unknown, []));
+
     /// <summary>Returns the path of such a null; null if there is none.</summary>
     /// <param name="isComplete">Cleared if the value has a query or a view, whose enumeration may run code.</param>
     public string? FindNull(object? value, ref bool isComplete)
@@ -87,6 +94,25 @@ internal sealed class NullCheck
             || (collection is ICollection && type.IsDefined(typeof(CompilerGeneratedAttribute)))
         );
 
+    /// <summary>True if a getter such as <c>field ??= []</c> has a value for a field that is null. It runs on a copy.</summary>
+    private static bool HidesNull(FieldInfo field, object owner)
+    {
+        if (Annotation.PropertyOf(field)?.GetMethod is not { } getter)
+            return false;
+        try
+        {
+            return getter.Invoke(Clone(owner), BindingFlags.DoNotWrapExceptions, null, null, null) is not null;
+        }
+        // The getter needs the value. A limit of the call stays exceeded, whoever catches its exception.
+        catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
+        {
+            return false;
+        }
+    }
+
+    [UnsafeAccessor(UnsafeAccessorKind.Method, Name = nameof(MemberwiseClone))]
+    private static extern object Clone(object owner);
+
     private NullCheck For(Codec codec, Annotation declared) =>
         _known.GetOrAdd((codec, $"{declared}"), _ => new(codec, declared, _known));
 
@@ -94,7 +120,10 @@ internal sealed class NullCheck
     {
         foreach (var (field, step, check) in Members)
         {
-            if (check.FindNull(field.GetValue(owner), ref isComplete) is { } path)
+            if (
+                check.FindNull(field.GetValue(owner), ref isComplete) is { } path
+                && !(path is "" && HidesNull(field, owner))
+            )
                 return step + path;
         }
 

@@ -36,6 +36,8 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private long _sequence;
     private string[] _removals = []; // of the last import
     private bool _isForImport;
+    private bool _hasImported;
+    private bool _hasNamed;
     private DateTimeOffset? _time = new(2026, 1, 1, 12, 0, 0, TimeSpan.Zero); // null for the machine's clock
     private TaskCompletionSource _ordered = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -255,12 +257,24 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     }
 
     /// <summary>Exports everything that the grains have stored.</summary>
-    /// <remarks>Save the text in a file, so that the tests of the next version can <see cref="Import"/> it.</remarks>
+    /// <remarks>
+    /// Save the text in a file, so that the tests of the next version can <see cref="Import"/> it. Its last line keeps
+    /// it out of a real cluster, unless you have called <see cref="UseForImport"/>.
+    /// </remarks>
     /// <returns>JSON Lines, in the format of <c>pbft backup export</c>.</returns>
+    /// <exception cref="InvalidOperationException">A tester for an import has both imported names, and made some up.</exception>
     public string Export()
     {
         lock (_gate)
-            return _first.Export();
+        {
+            if (!_isForImport)
+                return _first.Export() + GrainImport.TestDataLine;
+            return _hasNamed && _hasImported
+                ? throw new InvalidOperationException(
+                    $"The names of {nameof(SignInAs)} cannot be told from those of {nameof(Import)}. Set {nameof(Client)} instead."
+                )
+                : _first.Export(withNames: !_hasNamed);
+        }
     }
 
     /// <summary>
@@ -359,7 +373,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     /// </summary>
     /// <remarks>
     /// If the grains store their caller or the members' names, also set <see cref="Client"/> or <see cref="Members"/>.
-    /// See <c>pbft docs import</c>.
+    /// The export leaves out the names and roles of <see cref="SignInAs"/>. See <c>pbft docs import</c>.
     /// </remarks>
     /// <exception cref="InvalidOperationException">A call was made already.</exception>
     public void UseForImport()
@@ -425,7 +439,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
 
     private void Restore(string lines, StateTable parsed, string[] removals)
     {
-        _removals = removals;
+        (_removals, _hasImported) = (removals, true);
         _sequence = Math.Max(_sequence, TestReplica.LastSequenceIn(parsed));
         Run(GrainCall.WhoAmI.Encode(), Client, isOrdered: true, lines);
     }
@@ -433,6 +447,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
     private ClientId Name(string name, string[] roles)
     {
         var client = ClientId.Of(Encoding.UTF8.GetBytes(name));
+        _hasNamed = true;
         ChangeRoles(GrainCall.SetRoles($"{client}", name, roles));
         return client;
     }

@@ -83,6 +83,10 @@ internal sealed class TestReplica : IGrainServiceObserver
             .Select(log => new EventLog(values, log).Latest.Sequence.Value)
             .Concat(new WorkStore(values).All.OfType<QueuedWork>().Select(static work => work.Position.Sequence.Value))
             .Concat(new FailedWorkStore(values).All.Select(static failed => failed.Id.Sequence.Value))
+            .Concat(
+                from failed in new FailedWorkStore(values).All
+                select values.Get<EventPosition>(FailedWorkStore.EndOf(failed.Work.Path)).Sequence.Value
+            )
             .Concat(new OutboxStore(values).All.Select(static request => request.Position.Sequence.Value))
             .Concat(
                 values
@@ -112,7 +116,9 @@ internal sealed class TestReplica : IGrainServiceObserver
             var (index, line) in lines
                 .Split('\n', StringSplitOptions.TrimEntries)
                 .Index()
-                .Where(static numbered => numbered.Item.Length > 0)
+                .Where(static numbered =>
+                    numbered.Item.Length > 0 && numbered.Item != GrainImport.TestDataLine.TrimEnd()
+                )
         )
         {
             try
@@ -144,14 +150,14 @@ internal sealed class TestReplica : IGrainServiceObserver
         return store.State;
     }
 
-    public string Export() => Export(_service.State);
+    public string Export(bool withNames = true) => Export(_service.State, withNames);
 
-    public static string Export(StateTable state)
+    public static string Export(StateTable state, bool withNames = true)
     {
         using MemoryStream lines = new(),
             spool = new();
         using var writer = new ExportWriter(lines, spool, JavaScriptEncoder.UnsafeRelaxedJsonEscaping);
-        foreach (var entry in state.Scan(KeyRange.All))
+        foreach (var entry in state.Scan(KeyRange.All).Where(row => withNames || !IsOfNames(row)))
             writer.Write(ReplicatedGrainService.TableName, entry);
         writer.Complete();
         return Encoding.UTF8.GetString(lines.ToArray());
@@ -166,6 +172,14 @@ internal sealed class TestReplica : IGrainServiceObserver
     /// <summary>True if a replica would hold back its answer to this read until there are new events.</summary>
     public bool IsAwaited(ReadOnlySpan<byte> read, ClientId client) =>
         _state.ReadAlone(read, client).Awaited is not null;
+
+    private static bool IsOfNames(Row row) =>
+        Encoding.UTF8.GetString(row.KeySpan) is var key
+        && GrainFeatures.KindOf(key) is { } kind
+        && (
+            Array.Exists(ClientDirectory.Rows, own => own.Prefix == kind.Prefix)
+            || key.StartsWith($"{kind.Prefix}{RoleCalls.HistorySubject}/", StringComparison.Ordinal)
+        );
 
     public TestOutcome Run(TestOperation operation)
     {

@@ -20,6 +20,8 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>A larger record is not parsed again for each entry of its collections.</summary>
     private const int MinLargeRecordBytes = 16 << 10;
 
+    private const string TestDataKey = "$test-data";
+
     private readonly Dictionary<(GrainPath, string), CollectionHeader?> _headers = [];
     private readonly CallFeature[] _features = GrainFeatures.ForCalls();
     private readonly List<byte[]> _hidden = [];
@@ -28,6 +30,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     private readonly Dictionary<GrainFacet, byte[]?> _defaults = new(ReferenceEqualityComparer.Instance);
     private ulong _checksum; // of all lines
     private Action<Type, string>? _checkEnum;
+
+    /// <summary>Marks the export of a tester whose times and random numbers are made up.</summary>
+    public static string TestDataLine { get; } =
+        $$"""{"service":"{{ReplicatedGrainService.TableName}}","key":"{{TestDataKey}}","json":true}""" + '\n';
 
     public GrainClasses Classes => classes;
 
@@ -91,6 +97,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         }
 
         var key = KeyOf(entry);
+        if (key == TestDataKey)
+            throw new InvalidDataException(
+                "A ReplicatedGrainTester has written these lines, with made-up times and ids. Call its UseForImport() first, and export again."
+            );
         var kind = GrainFeatures.KindOf(key);
         if (FindSkippedType(key, entry.Value) is { } removed)
         {

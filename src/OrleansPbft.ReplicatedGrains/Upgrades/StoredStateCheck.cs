@@ -306,6 +306,8 @@ internal sealed class StoredStateCheck(
                 continue;
             }
 
+            if (member is ['$', ..] and not GrainRecord.Fields && facet is null)
+                return $"'{member}' is not stored data, and only 'pbft grains state' and GetStateAsync show it. Take the line from 'pbft backup export', or remove that member.";
             if (member != GrainRecord.Fields && facet is null)
                 return $"its class no longer has the {(name == member ? "state" : "collection")} '{name}'. Ask for it under that name, or drop it with [RetiredState(\"{name}\")].";
             if (facet?.IsCollection != true)

@@ -1,4 +1,4 @@
-using Orleans.Transactions;
+using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
 using OrleansPbft.Services;
 
@@ -14,8 +14,8 @@ internal sealed class TransactionBoundary : IOutgoingGrainCallFilter
     {
         if (ExecutionScope.Current is { } scope)
             throw scope.Refuse($"{NameOf(context)} through Orleans");
-        if (TransactionContext.GetTransactionInfo() is not null && WritesToReplicas(context))
-            throw RemoteGrainFactory.RefuseInTransaction(NameOf(context));
+        if (OrleansTransaction.IsActive && WritesToReplicas(context))
+            throw OrleansTransaction.Refuse(NameOf(context));
         if (IsOfDashboard(context) && WritesToReplicas(context))
             throw new NotSupportedException(
                 $"Orleans' dashboard may call only [ReadOnly] methods, and not {NameOf(context)}."

@@ -41,6 +41,20 @@ public sealed class RetiredMemberTests
     }
 
     [Fact]
+    public async Task The_read_behind_a_proof_names_the_retired_members_too()
+    {
+        await Grain.Ship();
+
+        var page = await new GrainClient(_tester).ReadHistoryAsync("Shipper", "a", new() { Number = 1 }, Cancelled);
+
+        var proved = page.Entries[0].Events![0];
+        AssertRetired(
+            "isInsured",
+            Assert.Throws<PbftResultUnreadableException>(() => proved.TryGet<Older.Shipped>(out _))
+        );
+    }
+
+    [Fact]
     public async Task An_older_subscriber_gets_an_error_also_for_a_nested_member_with_an_id()
     {
         var ended = new TaskCompletionSource<Exception>(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -24,7 +24,7 @@ public sealed class ActivationTests
     {
         Assert.Equal(-1, await _grains.GetGrain<ISerialHolder>("draft").Number());
 
-        Assert.Empty(_grains.Export());
+        Assert.Empty(_grains.ExportRows());
     }
 
     public interface ISerialSource : IReplicatedGrain, IGrainWithStringKey

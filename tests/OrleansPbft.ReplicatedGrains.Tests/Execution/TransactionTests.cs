@@ -78,6 +78,13 @@ public sealed class TransactionTests
         );
         Assert.IsType<NotSupportedException>(ofClient.GetBaseException());
         Assert.Equal(0, await outside.Count());
+        var store = new KeyValueClient(new ReplicatedGrainTester(), PbftServices.Grains);
+        var ofStore = await Assert.ThrowsAnyAsync<Exception>(() =>
+            silo
+                .Services.GetRequiredService<ITransactionClient>()
+                .RunTransaction(TransactionOption.Create, () => (Task)store.IncrementAsync("a", 1, Cancelled))
+        );
+        Assert.StartsWith("KeyValueClient was called inside", ofStore.GetBaseException().Message);
         Assert.Equal((0, 1), (await caller.ReadCounter(), await grains.GetGrain<ICounterGrain>("shared").Add(1)));
         await silo.StopAsync(Cancelled);
     }

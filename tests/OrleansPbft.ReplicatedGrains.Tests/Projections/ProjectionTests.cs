@@ -468,6 +468,34 @@ public sealed class ProjectionTests : IAsyncDisposable
         await _rig.AssertCurrentAsync(next, "a");
     }
 
+    [Theory]
+    [InlineData("SQLite")]
+    [InlineData("PostgreSQL", Traits = ["Category", "Long"])]
+    public async Task Only_a_local_cluster_with_SQLite_takes_the_tables_of_another_cluster_by_itself(string provider)
+    {
+        await _rig.UseAsync(provider);
+        await _rig.AssertCurrentAsync(await _rig.StartAsync());
+        await _rig.StopAllAsync();
+        var positions = _rig.Query(static database =>
+            database.Model.FindEntityType(typeof(ProjectionPosition))!.GetTableName()
+        );
+        _rig.Execute($"""UPDATE "{positions}" SET "Cluster" = 'production'""");
+        await GrainOf("a").Put("tea", 1);
+
+        var newer = await _rig.StartAsync(version: 1);
+
+        if (provider != "SQLite")
+        {
+            await WaitForFailureAsync(newer, "The tables belong to the cluster production");
+            Assert.Equal(0, Items);
+            await _rig.StopAllAsync();
+            _rig.Execute($"DELETE FROM \"{positions}\"");
+            newer = await _rig.StartAsync(version: 1);
+        }
+
+        await _rig.AssertCurrentAsync(newer, "a");
+    }
+
     [Fact]
     [Trait("Category", "Nightly")]
     public async Task A_projection_given_a_federation_members_address_reports_the_remedy_and_reconnects()

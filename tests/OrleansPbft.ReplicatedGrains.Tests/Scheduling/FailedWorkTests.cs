@@ -123,7 +123,7 @@ public sealed class FailedWorkTests
 
     [Theory]
     [InlineData("ada", "has erased its history")]
-    [InlineData("bob", "no longer subscribes")]
+    [InlineData("bob", "was deleted after")]
     public async Task An_item_that_was_erased_or_has_no_subscriber_can_only_be_discarded(string closed, string reason)
     {
         await Ada.Freeze(false);
@@ -138,6 +138,27 @@ public sealed class FailedWorkTests
 
         Assert.Contains(reason, refusal.Message, StringComparison.Ordinal);
         Assert.Equal(("", 1), (await Bob.Log(), _tester.DiscardFailedWork()));
+    }
+
+    [Fact]
+    public async Task A_later_grain_of_the_key_neither_sees_nor_gets_a_failed_call_of_the_deleted_one()
+    {
+        await Bob.Freeze(true);
+        await Ada.Pay("bob", 30);
+        Assert.Throws<PbftOperationException>(_tester.RunScheduledWork);
+        await Bob.Close();
+        await Bob.Freeze(true);
+        var seen = await WaitingAsync("bob");
+        await Ada.Pay("bob", 5);
+        Assert.Throws<PbftOperationException>(_tester.RunScheduledWork);
+        await Bob.Freeze(false);
+
+        var refusal = Assert.Throws<PbftOperationException>(() => _tester.RetryFailedWork());
+
+        Assert.StartsWith("KeptPurse/bob was deleted after this work had failed", refusal.Message);
+        Assert.Contains("KeptPurse.Receive", await WaitingAsync("ada"));
+        Assert.Equal(("", "5", 1), (seen, await Bob.Log(), _tester.DiscardFailedWork()));
+        Assert.DoesNotContain("~failed", _tester.Export(), StringComparison.Ordinal);
     }
 
     [Fact]

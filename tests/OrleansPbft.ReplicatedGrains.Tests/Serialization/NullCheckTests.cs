@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Diagnostics.CodeAnalysis;
 using System.Text.Json;
 using Orleans.Concurrency;
+using Orleans.Streams;
 using OrleansPbft.Client;
 using OrleansPbft.Testing;
 
@@ -39,6 +40,8 @@ public sealed class NullCheckTests
     [InlineData("Derived", """{"$type":"Link","target":null}""", "value.target")]
     [InlineData("Lenient", """{"lazy":null,"allowed":null,"given":""}""", null)]
     [InlineData("Lenient", """{"lazy":null,"allowed":null}""", "value.given")]
+    [InlineData("Lenient", """{"given":"","plain":null}""", "value.plain")]
+    [InlineData("Lenient", """{"given":"","trimmed":null}""", "value.trimmed")]
     [InlineData("Unannotated", """{"text":null,"all":[null]}""", null)]
     [InlineData("Optional", null, null)]
     public void A_client_sends_null_only_where_it_is_declared(string method, string? json, string? refused)
@@ -59,6 +62,14 @@ public sealed class NullCheckTests
         var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => Grain.PassNull(how));
 
         Assert.Contains("value[].text is null", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_stream_item_with_such_a_null_fails_its_publisher()
+    {
+        var refusal = await Assert.ThrowsAsync<PbftOperationException>(() => Grain.PassNull("stream"));
+
+        Assert.Contains("Change.page.text is null", refusal.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -106,6 +117,18 @@ public sealed class NullCheckTests
         public string Allowed { get; set; } = "";
 
         public string Given { get; set; } = null!;
+
+        public string Plain
+        {
+            get => field;
+            set;
+        } = "";
+
+        public string Trimmed
+        {
+            get => field.Trim();
+            set;
+        } = "";
     }
 
 #nullable disable
@@ -202,6 +225,7 @@ public sealed class NullCheckTests
             how switch
             {
                 "awaited" => Other.Send([new(null!)]),
+                "stream" => this.GetStreamProvider("any").GetStream<Change>("edits", Key).OnNextAsync(new(new(null!))),
                 "one-way" => Other.Receive([new(null!)]),
                 _ => Other.Receive(how.Select(static _ => new Page(null!))),
             };

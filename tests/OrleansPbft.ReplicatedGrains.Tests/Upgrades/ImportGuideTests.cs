@@ -62,13 +62,43 @@ public sealed class ImportGuideTests : IDisposable
     {
         var grains = await LoadAsync("a");
 
+        File.WriteAllText(_file, grains.Export());
+
+        var refusal = Assert.Throws<InvalidDataException>(() =>
+            ImportTests.CreateImport([typeof(Passbook)]).Run(_file)
+        );
+
+        Assert.Contains("with made-up times and ids. Call its UseForImport()", refusal.Message);
         Assert.Contains("UseForImport before", Assert.Throws<InvalidOperationException>(grains.UseForImport).Message);
+    }
+
+    [Fact]
+    public async Task A_tester_for_an_import_exports_no_name_that_it_has_made_up()
+    {
+        var grains = new ReplicatedGrainTester(typeof(Passbook));
+        grains.UseForImport();
+        grains.SignInAs("loader@bank", "admin");
+        await grains.GetGrain<IPassbook>("a").Load(new());
+        File.WriteAllText(_file, grains.Export());
+
+        Assert.Contains("with 1 grain", ImportTests.CreateImport([typeof(Passbook)]).Run(_file).Report[0]);
+        Assert.DoesNotMatch("admin|~client|~names", grains.Export());
+    }
+
+    [Fact]
+    public void A_line_from_a_read_of_a_state_is_named_as_such()
+    {
+        File.WriteAllText(_file, """{"service":"ReplicatedGrains/5","key":"Passbook/a","json":{"$waiting":{}}}""");
+
+        var refusal = Assert.Throws<InvalidDataException>(() => ImportTests.ImportFile(_file, [typeof(Passbook)]));
+
+        Assert.Contains("'$waiting' is not stored data", refusal.Message);
     }
 
     [Fact]
     public async Task Joined_exports_may_repeat_equal_lines_but_no_grain()
     {
-        var (first, second) = ((await LoadAsync("a")).Export(), (await LoadAsync("b")).Export());
+        var (first, second) = ((await LoadAsync("a", true)).Export(), (await LoadAsync("b", true)).Export());
         var periods = second.Split('\n').Single(static line => line.Contains("~owner-classes"));
         Assert.Contains("~history-classes", second);
 

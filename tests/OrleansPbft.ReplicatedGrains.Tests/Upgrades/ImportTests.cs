@@ -42,7 +42,7 @@ public sealed class ImportTests : IDisposable
         await old.GetGrain<IProjectedGrain>("b").Label(new('x', 200_000)); // a value this large is stored in parts
         await old.GetGrain<IExplicitSubscriberGrain>("ada").Subscribe("jazz");
         await old.GetGrain<ICounterGrain>("a").ScheduleReminder();
-        var lines = old.Export();
+        var lines = old.ExportRows();
 
         var state = Import(lines);
 
@@ -66,7 +66,7 @@ public sealed class ImportTests : IDisposable
                 await grains.GetGrain<IExplicitSubscriberGrain>("ada").Received()
             )
         );
-        Assert.Contains("~client-name/ada", grains.Export(), StringComparison.Ordinal);
+        Assert.Contains("~client-name/ada", grains.ExportRows(), StringComparison.Ordinal);
     }
 
     /// <param name="extra">By how many bytes the stored value exceeds one row.</param>
@@ -81,7 +81,7 @@ public sealed class ImportTests : IDisposable
         foreach (var key in (string[])["a", "ab", "a\u00E9"])
             await old.GetGrain<IProjectedGrain>(key).Label(label);
 
-        var lines = Export(Import(old.Export())).Split('\n');
+        var lines = Export(Import(old.ExportRows())).Split('\n');
 
         Assert.Equal(
             3,
@@ -136,7 +136,7 @@ public sealed class ImportTests : IDisposable
 
         Assert.Contains(
             "work that was under way",
-            Assert.Throws<InvalidDataException>(() => Import(old.Export())).Message,
+            Assert.Throws<InvalidDataException>(() => Import(old.ExportRows())).Message,
             StringComparison.Ordinal
         );
     }
@@ -149,8 +149,8 @@ public sealed class ImportTests : IDisposable
         var early = LatestIn(old);
         await old.GetGrain<IProducerGrain>("jazz").Send("left out");
         var (grains, other) = (new ReplicatedGrainTester(Grains), new ReplicatedGrainTester(Grains));
-        grains.Import(Export(Import(old.Export())));
-        other.Import(Export(Import(old.Export() + Good)));
+        grains.Import(Export(Import(old.ExportRows())));
+        other.Import(Export(Import(old.ExportRows() + Good)));
         var start = LatestIn(grains);
         await grains.GetGrain<IProducerGrain>("jazz").Send("new");
 

@@ -41,7 +41,7 @@ public sealed class ImportedKeyTests : IDisposable
     {
         var tester = new ReplicatedGrainTester(typeof(CallerTests.CallerEchoGrain));
         tester.SignInAs("web", "admin");
-        var (names, web) = (tester.Export(), new KeyInheritance([$"{tester.Client}"], []));
+        var (names, web) = (tester.ExportRows(), new KeyInheritance([$"{tester.Client}"], []));
 
         var (_, list, report) = Import(KeyInheritance.Default, names);
 

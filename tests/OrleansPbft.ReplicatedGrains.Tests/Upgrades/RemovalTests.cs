@@ -34,8 +34,9 @@ public sealed class RemovalTests
         );
         Assert.Equal(
             [
-                "It fills the index Badge.IsIll with 3 grains. Until then, its queries fail.",
-                "It runs the migration 1 (Badge.Convert) for 3 grains.",
+                "Queries of the index Badge.IsIll fail until the grains of Badge are migrated.",
+                "The migration 1 (Badge.Convert) runs for 3 grains. This check has not run it.",
+                "The replicas fill the index Badge.IsIll with 3 grains. Until then, its queries fail.",
             ],
             preview.Work.Order()
         );
@@ -49,8 +50,8 @@ public sealed class RemovalTests
         Assert.Equal(names, NamesOf(Preview(called, typeof(Migrated.Badge))));
         var next = new ReplicatedGrainTester(typeof(Migrated.Badge));
 
-        var refusal = Assert.Throws<InvalidDataException>(() => next.Import(called.Export(), names[1..]));
-        next.Import(called.Export(), names);
+        var refusal = Assert.Throws<InvalidDataException>(() => next.Import(called.ExportRows(), names[1..]));
+        next.Import(called.ExportRows(), names);
 
         Assert.StartsWith($"These removals need consent:\n  * {names[0]} ", refusal.Message);
         Assert.Empty(Preview(next, typeof(Migrated.Badge)).Removals);
@@ -60,7 +61,7 @@ public sealed class RemovalTests
     public void A_retired_member_of_an_event_is_listed()
     {
         var old = Issue(typeof(First.Badge), ("a", ""), ("b", "flu"));
-        var lines = old.Export()
+        var lines = old.ExportRows()
             .Replace("retired size", "member size type=int32", StringComparison.Ordinal)
             .Replace("\"length\"", "\"size\"", StringComparison.Ordinal);
 
@@ -107,7 +108,7 @@ public sealed class RemovalTests
         Assert.Contains("not all deleted yet", Assert.Single(Preview(old, typeof(Daily.Badge), removed.Name).Losses));
 
         var hidden = new ReplicatedGrainService(ClassesOf(typeof(Dossier))) { Removals = new([removed.Name]) };
-        hidden.Restore(new TestReplica(ClassesOf(typeof(Dossier))).Parse(old.Export()));
+        hidden.Restore(new TestReplica(ClassesOf(typeof(Dossier))).Parse(old.ExportRows()));
         hidden.Apply(GrainCall.WhoAmI.Encode(), new(new(1), new(1), new(9), 0, 0));
         Assert.Contains(
             "not all deleted yet",
@@ -115,12 +116,12 @@ public sealed class RemovalTests
         );
 
         var without = new ReplicatedGrainTester(typeof(Dossier));
-        without.Import(old.Export(), removed.Name);
+        without.Import(old.ExportRows(), removed.Name);
         without.RunScheduledWork();
 
         Assert.Contains(
             RemovalTimes.Key,
-            Assert.Single(without.Export().Split('\n'), static line => line.Contains("Badge"))
+            Assert.Single(without.ExportRows().Split('\n'), static line => line.Contains("Badge"))
         );
         Assert.Equal([], Preview(without, typeof(Daily.Badge), removed.Name).Losses);
     }
@@ -133,7 +134,7 @@ public sealed class RemovalTests
         var file = Path.GetTempFileName();
         try
         {
-            File.WriteAllText(file, Issue(typeof(First.Badge), ("a", "flu")).Export());
+            File.WriteAllText(file, Issue(typeof(First.Badge), ("a", "flu")).ExportRows());
             var import = ImportTests.CreateImport([grain]);
             import.AllowsRemovals = true;
 
@@ -159,7 +160,7 @@ public sealed class RemovalTests
     private static UpgradePreview Preview(ReplicatedGrainTester old, Type grain, params string[] approved)
     {
         var classes = ClassesOf(grain);
-        return StoredStateCheck.Preview(classes, new TestReplica(classes).Parse(old.Export()), null, new(approved));
+        return StoredStateCheck.Preview(classes, new TestReplica(classes).Parse(old.ExportRows()), null, new(approved));
     }
 
     private static ReplicatedGrainTester Issue(Type grain, params (string Key, string Text)[] badges)

@@ -24,14 +24,10 @@ public static class GrainHistoryExtensions
     )
         where TGrain : IReplicatedGrain =>
         GrainFailure.RethrowAsync(
-            ReadAsync(
-                new(client),
-                GrainCall.ReadHistory(
-                    GrainInterface.Of(typeof(TGrain)).Name,
-                    key.Text,
-                    query ?? new(),
-                    withRetired: true
-                ),
+            new GrainClient(client).ReadHistoryAsync(
+                GrainInterface.Of(typeof(TGrain)).Name,
+                key.Text,
+                query ?? new(),
                 cancellationToken
             ),
             new ClientGrainFactory(client).Reader
@@ -87,18 +83,6 @@ public static class GrainHistoryExtensions
             },
             client is null ? RemoteGrainFactory.CreateReader(new NoReferences()) : new ClientGrainFactory(client).Reader
         ).TryGet(out value);
-    }
-
-    private static async Task<GrainHistoryPage> ReadAsync(
-        GrainClient client,
-        GrainCall read,
-        CancellationToken cancelled
-    )
-    {
-        var page = HistoryJson.Decode((await client.AskAsync(read, isReadOnly: true, cancelled)).Json.Span);
-        foreach (var published in page.Entries.SelectMany(static entry => entry.Events ?? []))
-            published.Retired = page.Retired?.GetValueOrDefault(published.FullName);
-        return page with { Retired = null };
     }
 
     private sealed class NoReferences : IGrainReferenceFactory

@@ -202,7 +202,7 @@ internal sealed class HistoryFeature : CallFeature
             : null;
     }
 
-    private static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes, RemovalConsent? consent = null) =>
+    public static ClassPeriods ReadPeriods(ServiceState state, GrainClasses classes, RemovalConsent? consent = null) =>
         new(
             state,
             HistoryStore.ClassesKey,

@@ -98,6 +98,10 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             ? first
             : null;
 
+    /// <summary>Enumerates the kept entries in their stored form.</summary>
+    public IEnumerable<ReadOnlyMemory<byte>> ReadNewestFirst() =>
+        state.RangeBytes(EntriesOf(Header), isDescending: true).Select(static row => row.Bytes);
+
     /// <summary>Hides all entries at once, however many there are. Returns false if there were none.</summary>
     public bool Erase()
     {

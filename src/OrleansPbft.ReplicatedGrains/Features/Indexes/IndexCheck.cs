@@ -14,6 +14,12 @@ internal sealed class IndexCheck(GrainClasses classes, ServiceState state, Servi
         var former = classes.Indexes.FindByName(earlier, index);
         if (format > 1 && former?.Store.Parts?.FindConflict(index, former.Value.HasOtherCode) is { } conflict)
             return conflict;
+        if (
+            index.Layout.Parts.Length > 1
+            && former is ({ Parts: null } unnamed, HasOtherCode: true)
+            && FindSwap(index, unnamed) is { } swapped
+        )
+            return $"The parts of the index {index} have another order, as {index.Grain.Name}/{swapped} shows. An unchanged query would find other grains. Keep the parts, or give the index another name.";
         if (current is null && format == 1)
             return null;
         var problems =
@@ -23,6 +29,21 @@ internal sealed class IndexCheck(GrainClasses classes, ServiceState state, Servi
             select $"{index.Grain.Name}/{key}: {problem}";
         return problems.FirstOrDefault();
     }
+
+    /// <summary>Finds a grain whose parts have changed places. FormatVersion 1 has stored their values, but not their names.</summary>
+    private string? FindSwap(GrainIndex index, IndexStore former) =>
+        state
+            .Keys($"{index.Grain.Name}/")
+            .FirstOrDefault(key =>
+                former.FindTerm(key) is { } old
+                && new GetterProbe(classes, state).TermOf(index, key, listsNulls: false) is { } term
+                && AreSwapped(old.Split(OrderedKey.Terminator)[..^1], term.Split(OrderedKey.Terminator)[..^1])
+            );
+
+    /// <summary>True if a value has left its place, and now stands in a place that has had another.</summary>
+    private static bool AreSwapped(string[] old, string[] now) =>
+        old.Zip(now).Where(static place => place.First != place.Second).ToArray() is var changed
+        && Array.Exists(changed, place => Array.Exists(changed, other => other.Second == place.First));
 
     /// <remarks>A grain that was unindexed before is accepted, because the upgrade makes nothing worse.</remarks>
     private string? FindFailure(GrainIndex index, string key, IndexStore? former)

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -7,6 +8,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>Maintains and queries the indexes of grains (ADR 0079).</summary>
 internal sealed class IndexFeature : CallFeature
 {
+    private const int MaxSampled = 1000;
+
+    private readonly Dictionary<string, int> _sampled = [];
+
     /// <summary>What the lines of an import say of their indexes. The new cluster keeps none of it.</summary>
     private ServiceState Exported => field ??= new(new OrderedStore());
 
@@ -89,7 +94,7 @@ internal sealed class IndexFeature : CallFeature
                 where check.Classes.Indexes.Open(check.State, index, check.FormatVersion) is null
                 let count = check.State.Keys($"{grain.Name}/").LongCount()
                 where count > 0
-                select $"It fills the index {index} with {Removal.DescribeCount(count, "grain")}. Until then, its queries fail."
+                select $"The replicas fill the index {index} with {Removal.DescribeCount(count, "grain")}. Until then, its queries fail."
             );
             var indexes = new IndexCheck(check.Classes, check.State, earlier: check.State, check.FormatVersion);
             if (
@@ -103,7 +108,10 @@ internal sealed class IndexFeature : CallFeature
     /// <summary>Leaves out the scans, because an import keeps no term, and the new cluster fills all indexes again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value)
     {
-        if (kind.Prefix is IndexCatalog.Key or IndexCatalog.Prefix && IndexStore.IsForCheck(key))
+        if (
+            (kind.Prefix is IndexCatalog.Key or IndexCatalog.Prefix && IndexStore.IsForCheck(key))
+            || (kind.Prefix == GrainMetadata.Prefix && IsSampled(key))
+        )
             Exported.PutBytes(key, value.Span);
         return kind.Prefix == WorkStore.ByTime
             && (GrainImport.IsOfType(value, IndexFill.Kind) || GrainImport.IsOfType(value, IndexDrop.Kind));
@@ -130,6 +138,10 @@ internal sealed class IndexFeature : CallFeature
         if (problem is not null)
             throw new InvalidDataException(problem);
     }
+
+    /// <summary>Keeps the terms of each type's first grains, which show whether an index has swapped its parts.</summary>
+    private bool IsSampled(string metadata) =>
+        CollectionsMarshal.GetValueRefOrAddDefault(_sampled, metadata.Split('/')[1], out _)++ < MaxSampled;
 
     private static IndexQuery QueryOf(BuiltInCall call) => new(call.Transaction, call.Class, call.Transaction.Caller);
 }

@@ -19,6 +19,8 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         var listsNulls = store?.ListsNulls == true;
         var bounds = index.Layout.Resolve(range, transaction.Reader, listsNulls).After(after);
         var unindexed = RequireReady(index).Unindexed;
+        if (!allowsIncomplete)
+            new HeldWork(transaction.State).RequireTurn(transaction, UnindexedOf(index));
         var savepoint = transaction.State.Save();
         try
         {
@@ -43,6 +45,9 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
 
     public KeyPage ListUnindexed(string name, string? after, int limit) =>
         Open(RequireReadable(name, owner: null))?.ListUnindexed(after, limit) ?? KeyPages.Take([], limit);
+
+    /// <summary>Stands for the grains that an index lacks, so that work which needs them is held in a channel of its own.</summary>
+    private static GrainPath UnindexedOf(GrainIndex index) => new("$unindexed", $"{index}");
 
     private static string? CurrentTermOf(GrainActivation running, GrainIndex index, bool listsNulls)
     {
@@ -82,6 +87,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
     private PbftIndexNotReadyException RefuseIncomplete(GrainIndex index, long unindexed)
     {
         transaction.Call?.Ordered?.WaitsFor = $"the index {index}";
+        transaction.Call?.Unmigrated ??= (UnindexedOf(index), HasFailed: true);
         return new(
             $"The index {index} lacks {Removal.DescribeCount(unindexed, "grain")}, whose getter or migration has failed. Repair what 'pbft grains find {grain.Name} {index.Name} --unindexed' lists, or allow an incomplete answer. See 'pbft docs index-rules grains-that-cannot-be-indexed'."
         );

@@ -52,14 +52,25 @@ internal sealed class MigrationFeature : CallFeature
                 from migration in grain.Migrations
                 let count = versions.Sum(version => version.Key < migration.Number ? version.Value : 0)
                 where count > 0
-                select $"It runs the {migration} for {Removal.DescribeCount(count, "grain")}."
+                select $"The {migration} runs for {Removal.DescribeCount(count, "grain")}. This check has not run it."
             );
+            if (versions.Any(version => version.Key < grain.Version))
+                check.Work.AddRange(DescribeOutage(grain));
         }
     }
 
     /// <summary>Leaves out a scan, because the new cluster scans all grains again.</summary>
     public override bool TryImport(GrainImport import, RowKind kind, string key, ReadOnlyMemory<byte> value) =>
         kind.Prefix == WorkStore.ByTime && GrainImport.IsOfType(value, MigrationScan.Kind);
+
+    /// <summary>Names what is unavailable while the grains of a class are migrated.</summary>
+    private static IEnumerable<string> DescribeOutage(GrainClass grain)
+    {
+        foreach (var index in grain.Indexes)
+            yield return $"Queries of the index {index} fail until the grains of {grain.Name} are migrated.";
+        if (grain.IsFed)
+            yield return $"Projections of {grain.Name} wait until its grains are migrated.";
+    }
 
     /// <remarks>The message of a migration's exception may show the grain's state.</remarks>
     private static MigrationStatus GetStatus(BuiltInCall call)

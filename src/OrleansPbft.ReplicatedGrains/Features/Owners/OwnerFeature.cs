@@ -47,10 +47,10 @@ internal sealed class OwnerFeature : CallFeature
         {
             grain.AddComponent(new OwnerRecorder(grain, ordered.NextPosition()));
         }
-        else if (transaction.Owners is var store && store.FindGetter(grain.Class) is { IsFilling: true } getter)
+        else if (transaction.Owners.FindGetter(grain.Class) is { IsFilling: true } getter)
         {
             var probe = new GetterProbe(call.Classes, call.State);
-            OwnerFill.Visit(store, probe, getter, grain.Class, grain.Path.Key);
+            OwnerFill.Visit(transaction, probe, getter, grain.Class, grain.Path.Key);
             GrainMeter.Charge(probe.Failure is null ? probe.Steps : GrainPrices.StepsPerFailure); // the call may be the repair
             call.Steps += probe.Failure is null ? 0 : probe.Steps;
         }

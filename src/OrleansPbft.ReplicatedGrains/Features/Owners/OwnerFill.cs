@@ -33,11 +33,19 @@ internal sealed record OwnerFill(
 
     /// <summary>Computes the owners of one stored grain, unless this getter has done so. If it fails, they stay unknown.</summary>
     /// <returns>How many characters were stored.</returns>
-    public static int Visit(OwnerStore store, GetterProbe probe, OwnersGetter getter, GrainClass grain, string key)
+    public static int Visit(
+        GrainTransaction transaction,
+        GetterProbe probe,
+        OwnersGetter getter,
+        GrainClass grain,
+        string key
+    )
     {
-        var stored = store.Find(grain, key) ?? new([], Earlier: null);
-        if (stored.Getter == getter.Id || !probe.TryRead(grain, key, OwnerList.Read, out var owners))
+        var store = transaction.Owners;
+        var stored = store.Find(grain, key);
+        if (stored?.Getter == getter.Id || !probe.TryRead(grain, key, OwnerList.Read, out var owners))
             return 0;
+        stored ??= GrainOrigin.Adopt(transaction.Call!, grain, key);
         store.Set(grain, key, stored with { Current = owners!, Getter = getter.Id });
         return Kind.Length + key.Length + owners!.Concat(stored.Earlier ?? []).Sum(static owner => owner?.Length ?? 0);
     }
@@ -57,11 +65,11 @@ internal sealed record OwnerFill(
         transaction.UseSchema(grain); // holds the scan while the class would misread its data
         var probe = new GetterProbe(transaction.Classes, transaction.State);
         string[] keys = [.. transaction.State.Keys($"{Grain}/", Key, Last + '\0').Take(MaxGrains + 1)];
-        var (visited, chars) = (0, 0);
+        var (visited, chars, steps) = (0, 0, call.Steps);
         for (
             ;
             visited < Math.Min(keys.Length, MaxGrains)
-                && probe.Steps <= GrainPrices.MaxPageSteps
+                && probe.Steps + call.Steps - steps <= GrainPrices.MaxPageSteps
                 && chars <= MaxCharsOf(transaction);
             visited++
         )
@@ -69,7 +77,7 @@ internal sealed record OwnerFill(
             if (Postponements >= MaxPostponements)
                 continue;
             transaction.Announce(new(Grain, keys[visited]), Name);
-            chars += Visit(store, probe, getter, grain, keys[visited]);
+            chars += Visit(transaction, probe, getter, grain, keys[visited]);
         }
 
         call.Steps += probe.Steps;

@@ -41,11 +41,10 @@ internal sealed class OwnerRecorder(GrainActivation grain, EventPosition? loaded
         // another grain, which has no owners.
         if (grain.Record.Members is [])
             return !grain.Exists && grain.HasPublished && stored is not null ? Succeed(stored) : stored;
-        return (grain.Exists ? stored ?? new([], Earlier: null) : Succeed(stored)) with
-        {
-            Current = OwnerList.Read(grain),
-            Getter = getter.Id,
-        };
+        var begun = grain.Exists
+            ? stored ?? GrainOrigin.Adopt(grain.Transaction.Call!, grain.Class, grain.Path.Key)
+            : Succeed(stored);
+        return begun with { Current = OwnerList.Read(grain), Getter = getter.Id };
     }
 
     /// <summary>Begins the row of a new grain. The past of its key stays with the owners of the deleted grain.</summary>

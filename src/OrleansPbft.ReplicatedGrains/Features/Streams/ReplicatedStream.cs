@@ -39,7 +39,18 @@ internal sealed class ReplicatedStream<T>(StreamPath path) : AsyncStream<T>(path
     {
         var grain = GrainTransaction.Running;
         var (transaction, type) = (grain.Transaction, TypeNames.DescribeByAlias(typeof(T)));
-        var data = ValueWriter.ToPayload(grain.Class.Codecs.Of<T>(), item, "The item");
+        var codec = grain.Class.Codecs.Of<T>();
+        var data = ValueWriter.ToPayload(codec, item, "The item");
+        var isComplete = true;
+        var missing = NullCheck.Of(codec).FindNull(item, ref isComplete);
+        if (missing is null && !isComplete)
+            missing = NullCheck
+                .Of(codec)
+                .FindNull(transaction.Reader.ReadPayload(codec, data, "The item"), ref isComplete);
+        if (missing is not null)
+            throw new OperationRejectedException(
+                $"The stream's {type}{missing} is null. Pass a value, or declare that part with a question mark."
+            );
         // Steps that can fail come before the first write, because the grain may catch the exception and continue.
         var subscribers = new Subscriptions(transaction.State).SubscribersOf(Path, transaction.Classes);
         var stored = new StoredEvent(default, default, Path.Key, type, data)

@@ -157,7 +157,7 @@ public sealed class CopyTests
         {
             for (var round = 0; round < 2; round++)
             {
-                await File.WriteAllTextAsync(file, tester.Export(), ending);
+                await File.WriteAllTextAsync(file, tester.ExportRows(), ending);
                 var import = ImportTests.CreateImport([typeof(BareChart)]);
                 import.AllowsRemovals = true;
                 tester = new(typeof(BareChart));

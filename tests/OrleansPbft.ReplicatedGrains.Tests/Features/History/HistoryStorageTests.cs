@@ -55,7 +55,7 @@ public sealed class HistoryStorageTests
         List<bool> gaps = [];
         foreach (var version in new[] { typeof(KeptGauge), typeof(KeptGauge), typeof(PlainGauge), typeof(KeptGauge) })
         {
-            grains = Start(version, grains.Export());
+            grains = Start(version, grains.ExportRows());
             gaps.Add((await ReadAsync(grains)).EndsWithGap);
             grains.Run(Raise(), isReadOnly: false);
         }
@@ -108,7 +108,7 @@ public sealed class HistoryStorageTests
     {
         var old = new ReplicatedGrainTester(first);
         old.Run(Raise(), isReadOnly: false);
-        var grains = Start(second, old.Export());
+        var grains = Start(second, old.ExportRows());
 
         grains.Time += TimeSpan.FromDays(days ?? KeepHistoryAttribute.MaxDays);
         grains.RunScheduledWork();
@@ -144,7 +144,7 @@ public sealed class HistoryStorageTests
 
         await grains.GetGrain<IDossier>("a").Close(deletes: true, erases: true);
 
-        Assert.Single(grains.Export().Split('\n'), static line =>
+        Assert.Single(grains.ExportRows().Split('\n'), static line =>
             line.Contains(HistorySweeper.Prefix, StringComparison.Ordinal)
         );
     }
@@ -187,12 +187,12 @@ public sealed class HistoryStorageTests
         var grains = new ReplicatedGrainTester(typeof(Dossier));
         await grains.GetGrain<IDossier>("a").Rename("secret");
         await grains.GetGrain<IDossier>("a").Close(deletes: true, erases: true);
-        Assert.Contains("secret", grains.Export(), StringComparison.Ordinal);
+        Assert.Contains("secret", grains.ExportRows(), StringComparison.Ordinal);
 
-        grains = Start(typeof(Dossier), Import(typeof(Dossier), grains.Export()));
+        grains = Start(typeof(Dossier), Import(typeof(Dossier), grains.ExportRows()));
         grains.RunScheduledWork();
 
-        Assert.DoesNotContain("secret", grains.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", grains.ExportRows(), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -260,7 +260,7 @@ public sealed class HistoryStorageTests
         var grains = new ReplicatedGrainTester(typeof(ExpiringGauge));
         grains.Run(Raise(), isReadOnly: false);
         grains.Run(Raise(), isReadOnly: false);
-        return grains.Export();
+        return grains.ExportRows();
     }
 
     internal static string Import(Type grain, string lines)

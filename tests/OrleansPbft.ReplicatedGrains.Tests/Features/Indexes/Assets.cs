@@ -24,6 +24,11 @@ public interface IAsset : IReplicatedGrain, IGrainWithStringKey
 
     Task CountLater(string owner);
 
+    Task StoreLater(Facts facts);
+
+    [OneWay]
+    Task Receive(Facts facts);
+
     /// <summary>Sets the size to the number of an owner's assets.</summary>
     [OneWay]
     Task Count(string owner);
@@ -84,6 +89,10 @@ public abstract class AssetBase : ReplicatedGrain, IAsset
     public Task<string> Find(string owner) => Task.FromResult(string.Join(' ', KeysOf(owner)));
 
     public Task CountLater(string owner) => Asset(Key).Count(owner);
+
+    public Task StoreLater(Facts facts) => Asset(Key).Receive(facts);
+
+    public Task Receive(Facts facts) => Store(facts);
 
     public Task Count(string owner) => Store(new("counter", Size: KeysOf(owner).Count));
 

@@ -156,6 +156,41 @@ public sealed class CompleteQueryTests : IDisposable
         );
     }
 
+    [Fact]
+    public async Task Work_that_waits_for_an_unindexed_grain_delays_no_other_work_of_its_receiver()
+    {
+        var tester = StartUnchecked<FaultyAsset>(await StoreAsync<PlainAsset>("ann", "throw"));
+        Assert.Throws<PbftOperationException>(tester.RunScheduledWork);
+        await tester.Asset("counter").CountLater("ann");
+        await tester.Asset("counter").StoreLater(new("bob"));
+        await tester.Asset("counter").CountLater("bob");
+
+        tester.RunScheduledWork();
+
+        Assert.Equal("counter", await tester.FindAsync(ValueRange.Of("bob").AllowIncomplete()));
+        Assert.Equal(2, new WorkStore(tester.Values).All.Count(static work => work.Hold is not null));
+        await tester.Asset("1").Store(new("ann"));
+        tester.RunScheduledWork();
+        Assert.Empty(new WorkStore(tester.Values).All);
+    }
+
+    [Theory]
+    [InlineData(typeof(Reversed), true)]
+    [InlineData(typeof(Replaced), false)]
+    [InlineData(typeof(Extended), false)]
+    public async Task Swapped_parts_are_refused_although_FormatVersion_1_has_not_stored_their_names(
+        Type after,
+        bool isRefused
+    )
+    {
+        var old = new ReplicatedGrainTester(typeof(Route)) { FormatVersion = 1 };
+        await old.Asset("0").Store(new("ann", "red"));
+
+        Assert.All(RefusalsOf(old, after), refusal =>
+            Assert.Equal(isRefused, refusal?.Contains("have another order, as Asset/0 shows") ?? false)
+        );
+    }
+
     [Theory]
     [InlineData("throw")]
     [InlineData("loop")]
@@ -222,10 +257,10 @@ public sealed class CompleteQueryTests : IDisposable
     private string?[] RefusalsOf(ReplicatedGrainTester old, Type next)
     {
         var export = Path.Combine(_files.FullName, "export");
-        File.WriteAllText(export, old.Export());
+        File.WriteAllText(export, old.ExportRows());
         return
         [
-            Record.Exception(() => new ReplicatedGrainTester(next).Import(old.Export()))?.Message,
+            Record.Exception(() => new ReplicatedGrainTester(next).Import(old.ExportRows()))?.Message,
             Record.Exception(() => ImportTests.ImportFile(export, [next]))?.Message,
         ];
     }

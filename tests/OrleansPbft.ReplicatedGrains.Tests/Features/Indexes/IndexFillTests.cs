@@ -111,19 +111,19 @@ public sealed class IndexFillTests
         without.RunScheduledWork();
 
         Assert.Equal("1", await again.FindAsync(Ann));
-        Assert.DoesNotContain("~index", without.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain("~index", without.ExportRows(), StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task A_removed_index_leaves_no_term_of_any_grain()
     {
         var indexed = Start<IndexedAsset>(await StoreAsync<IndexedAsset>([.. Enumerable.Repeat("ann", 250)]));
-        Assert.Contains("~meta/Asset/", indexed.Export(), StringComparison.Ordinal);
+        Assert.Contains("~meta/Asset/", indexed.ExportRows(), StringComparison.Ordinal);
 
         var without = Start<PlainAsset>(indexed);
         without.RunScheduledWork();
 
-        Assert.DoesNotContain("~meta/Asset/", without.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain("~meta/Asset/", without.ExportRows(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -254,7 +254,7 @@ public sealed class IndexFillTests
     {
         var filling = Start<HyphenAsset>(await StoreAsync<TrimmingAsset>("ann", "bob"));
         var lines = filling
-            .Export()
+            .ExportRows()
             .Split('\n', StringSplitOptions.RemoveEmptyEntries)
             .Select(ExportedEntry.Parse)
             .ToList();
@@ -312,7 +312,7 @@ public sealed class IndexFillTests
         var next = Start<IndexedAsset>();
         next.Time = DateTimeOffset.UnixEpoch.AddTicks(fill.Due * TimeSpan.TicksPerMicrosecond);
 
-        next.Import(filling.Export());
+        next.Import(filling.ExportRows());
         next.RunScheduledWork();
 
         Assert.Equal(IndexState.Ready, (await next.StatusAsync()).State);
@@ -351,7 +351,7 @@ public sealed class IndexFillTests
     {
         var classes = ClassesOf<TAsset>();
         var service = new ReplicatedGrainService(classes, clock);
-        service.Restore(new TestReplica(classes).Parse(old.Export()));
+        service.Restore(new TestReplica(classes).Parse(old.ExportRows()));
         return service;
     }
 

@@ -86,6 +86,9 @@ public sealed class OwnedDeal([FromKeyedServices("notes")] IReplicatedList<strin
 [KeepHistory, AllowRead(Everything, OwnerOnly = true)]
 public sealed class KeyedDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes);
 
+[AllowRead(Everything, OwnerOnly = true)]
+public sealed class SilentDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes);
+
 /// <summary>Names only the first party.</summary>
 [KeepHistory, AllowRead(Everything, OwnerOnly = true)]
 public sealed class NarrowDeal([FromKeyedServices("notes")] IReplicatedList<string> notes) : DealBase(notes)

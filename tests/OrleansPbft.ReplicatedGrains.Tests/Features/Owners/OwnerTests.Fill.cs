@@ -28,6 +28,45 @@ public sealed partial class OwnerTests
         Assert.Equal(All, await ReadableByAsync(Bob, "closed"));
     }
 
+    [Theory]
+    [InlineData("scan")]
+    [InlineData("call")]
+    [InlineData("import")]
+    public async Task Adding_owners_gives_them_no_past_of_a_deleted_grain(string how)
+    {
+        _tester = new(typeof(KeyedDeal));
+        await Deal.Share(Ada);
+        await Deal.Close();
+        await Deal.Share(Eve, "d");
+        await Deal.Share(Eve, "d", Bob);
+        await _tester.GetGrain<IDeal>("kept").Share(Ada);
+
+        UpgradeTo<OwnedDeal>(isImport: how == "import");
+        if (how == "call")
+            await Deal.CountItems();
+        else
+            _tester.RunScheduledWork();
+
+        Assert.Equal($"entries 4 3, events {(how == "import" ? "" : "2 3")}", await PastOfAsync(Eve));
+        Assert.Equal($"entries 4 3 2 1, events {(how == "import" ? "" : "1 2 3")}", await PastOfAsync("d"));
+        _tester.RunScheduledWork();
+        Assert.StartsWith("entries 1,", await PastOfAsync(Ada, "kept"));
+    }
+
+    [Fact]
+    public async Task Without_a_history_added_owners_get_the_events_from_the_upgrade_on()
+    {
+        _tester = new(typeof(SilentDeal));
+        await Deal.Share(Ada);
+        await Deal.Close();
+        await Deal.Share(Eve, Bob);
+
+        UpgradeTo<OwnedDeal>();
+        await Deal.Share(Eve, Bob, Ada);
+
+        Assert.Equal("entries 1, events 3", await PastOfAsync(Eve));
+    }
+
     [Fact]
     public async Task An_upgrade_that_keeps_the_getter_interrupts_no_read()
     {
@@ -73,7 +112,7 @@ public sealed partial class OwnerTests
     public async Task An_import_computes_the_owners_that_its_lines_lack_or_get_wrong()
     {
         await Deal.Share(Ada);
-        var (id, lines) = (_tester.Values.Get<OwnersGetter[]>(OwnerStore.GettersKey)![0].Id, _tester.Export());
+        var (id, lines) = (_tester.Values.Get<OwnersGetter[]>(OwnerStore.GettersKey)![0].Id, _tester.ExportRows());
         var withoutOwners = string.Join(
             '\n',
             lines.Split('\n').Where(static line => !line.Contains("~owner", StringComparison.Ordinal))
@@ -95,7 +134,7 @@ public sealed partial class OwnerTests
     public async Task A_new_getter_that_fails_is_refused_and_admits_nobody_if_it_is_installed_nevertheless()
     {
         await Deal.Share(Ada, "throw");
-        var lines = _tester.Export();
+        var lines = _tester.ExportRows();
         _tester = new(typeof(FaultyDeal));
 
         Assert.Contains(
@@ -124,7 +163,7 @@ public sealed partial class OwnerTests
         _tester = Start(static party => party);
         await Deal.Share(Ada);
 
-        var refusal = Assert.Throws<InvalidDataException>(() => Start(static _ => Bob).Import(_tester.Export()));
+        var refusal = Assert.Throws<InvalidDataException>(() => Start(static _ => Bob).Import(_tester.ExportRows()));
 
         Assert.Contains("Deal/d: its stored owners differ", refusal.Message);
 

@@ -108,7 +108,7 @@ public sealed partial class OwnerTests
 
         Assert.Equal(All, await ReadableByAsync(Ada, "@north"));
         Assert.Equal("", await ReadableByAsync(Eve, "@north"));
-        Assert.DoesNotContain("~owner", _tester.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain("~owner", _tester.ExportRows(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -328,13 +328,13 @@ public sealed partial class OwnerTests
         await Deal.Share(Bob);
         await Deal.Close();
         await Deal.Share(Ada);
-        Assert.Contains(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+        Assert.Contains(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
 
         await Deal.Close(erase);
         _tester.RunScheduledWork();
 
-        Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
-        Assert.DoesNotContain(FormerOwners.Prefix, _tester.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
+        Assert.DoesNotContain(FormerOwners.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -367,7 +367,7 @@ public sealed partial class OwnerTests
         Assert.Equal(All, await ReadableByAsync("d"));
         await Deal.Share(Bob);
         _tester.RunScheduledWork();
-        Assert.DoesNotContain(OwnerStore.Prefix, _tester.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain(OwnerStore.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
 
         UpgradeTo<OwnedDeal>();
         await AssertPendingAsync(Ada);
@@ -382,7 +382,7 @@ public sealed partial class OwnerTests
         await Deal.Share(Ada);
         await Deal.Close();
         await Deal.Share(Ada, Eve);
-        var lines = _tester.Export();
+        var lines = _tester.ExportRows();
 
         _tester = new(typeof(OwnedDeal));
         _tester.Import(Import<OwnedDeal>(lines));
@@ -393,7 +393,7 @@ public sealed partial class OwnerTests
         Assert.Equal("entries 4 3, events 1", await PastOfAsync(Eve));
         _tester.Import(Import<OwnedDeal>(Import<KeyedDeal>(lines)));
         _tester.RunScheduledWork();
-        Assert.DoesNotContain(FormerOwners.Prefix, _tester.Export(), StringComparison.Ordinal);
+        Assert.DoesNotContain(FormerOwners.Prefix, _tester.ExportRows(), StringComparison.Ordinal);
     }
 
     [Theory]
@@ -403,7 +403,7 @@ public sealed partial class OwnerTests
     public async Task An_import_refuses_malformed_owners(string json)
     {
         await Deal.Share(Ada);
-        var lines = ReplaceOwners(_tester.Export(), json);
+        var lines = ReplaceOwners(_tester.ExportRows(), json);
 
         var refusal = Assert.Throws<InvalidDataException>(() => Import<OwnedDeal>(lines));
 
@@ -556,7 +556,7 @@ public sealed partial class OwnerTests
     /// <summary>Replaces the tester, after the check of an upgrade.</summary>
     private void UpgradeTo<TDeal>(bool isImport = false)
     {
-        var lines = isImport ? Import<TDeal>(_tester.Export()) : _tester.Export();
+        var lines = isImport ? Import<TDeal>(_tester.ExportRows()) : _tester.ExportRows();
         _tester = new(typeof(TDeal));
         _tester.Import(lines);
     }

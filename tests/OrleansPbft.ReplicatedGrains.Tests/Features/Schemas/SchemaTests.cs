@@ -230,7 +230,9 @@ public sealed partial class SchemaTests : IDisposable
     [Fact]
     public async Task A_combination_that_is_stored_by_name_gets_no_new_flag()
     {
-        var lines = (await StoreAsync(Rights.Write)).Export().Replace("\"Write\"", "\"All\"", StringComparison.Ordinal);
+        var lines = (await StoreAsync(Rights.Write))
+            .ExportRows()
+            .Replace("\"Write\"", "\"All\"", StringComparison.Ordinal);
 
         AssertRefused("stored as 'All'.* Keep its number 3", () => TesterOf(typeof(WiderRights)).Import(lines));
         TesterOf(typeof(MoreRights)).Import(lines);
@@ -258,7 +260,7 @@ public sealed partial class SchemaTests : IDisposable
     )
     {
         var old = await StoreAsync(new Charge(3, 500));
-        var service = RestoreUnchecked(old.Export(), typeof(Crate<RetiredFee>));
+        var service = RestoreUnchecked(old.ExportRows(), typeof(Crate<RetiredFee>));
         service.Removals = Services.RemovalConsent.All;
         var runner = (GrainRunner)
             service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
@@ -321,7 +323,7 @@ public sealed partial class SchemaTests : IDisposable
         File.WriteAllText(_file, Rename(File.ReadAllText(_file)));
         var next = new ReplicatedGrainTester(typeof(MessageGrain<SwappedIds>));
 
-        AssertRefused(problem, () => next.Import(Rename(old.Export())));
+        AssertRefused(problem, () => next.Import(Rename(old.ExportRows())));
         AssertRefused("fee was stored as '0'", () => next.CheckSchema(_file));
 
         // One assembly cannot have two versions of a class under one name.
@@ -344,7 +346,7 @@ public sealed partial class SchemaTests : IDisposable
 
         void Change(Type type) =>
             new ReplicatedGrainTester(typeof(MessageGrain<>).MakeGenericType(type)).Import(
-                old.Export()
+                old.ExportRows()
                     .Replace("+Charge", $"+{type.Name}", StringComparison.Ordinal)
                     .Replace("<Charge>", $"<{type.Name}>", StringComparison.Ordinal)
             );
@@ -389,9 +391,9 @@ public sealed partial class SchemaTests : IDisposable
                 "result Send has changed from string to guid.*add a method",
             ],
             problem =>
-                AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.Export()))
+                AssertRefused(problem, () => new ReplicatedGrainTester(typeof(Broken.Teller)).Import(old.ExportRows()))
         );
-        remedied.Import(old.Export(), "*");
+        remedied.Import(old.ExportRows(), "*");
         remedied.RunScheduledWork();
 
         Assert.Equal(
@@ -412,7 +414,7 @@ public sealed partial class SchemaTests : IDisposable
         var old = new ReplicatedGrainTester(typeof(InOrder.Kiosk));
         await old.GetGrain<InOrder.IKiosk>("a").Open(board: null);
 
-        AssertRefused(problem, () => new ReplicatedGrainTester(typeof(OutOfOrder.Kiosk)).Import(old.Export()));
+        AssertRefused(problem, () => new ReplicatedGrainTester(typeof(OutOfOrder.Kiosk)).Import(old.ExportRows()));
     }
 
     [Fact]
@@ -463,7 +465,7 @@ public sealed partial class SchemaTests : IDisposable
         var next = new ReplicatedGrainTester(typeof(Replaced.Clerk));
 
         next.CheckSchema(_file);
-        next.Import(old.Export(), "*");
+        next.Import(old.ExportRows(), "*");
         next.RunScheduledWork();
 
         Assert.Equal("""{"$fields":{"net":497}}""", $"{await next.GetStateAsync<Replaced.IClerk>("a", Cancelled)}");
@@ -563,7 +565,7 @@ public sealed partial class SchemaTests : IDisposable
     [Fact]
     public async Task An_unchecked_version_fails_only_the_calls_of_its_class_and_changes_nothing()
     {
-        var lines = (await StoreAsync(new Charge(3, 500))).Export();
+        var lines = (await StoreAsync(new Charge(3, 500))).ExportRows();
         var classes = new GrainClasses(
             [typeof(Crate<SwappedIds>), typeof(First.Teller)],
             ServicesFor(new SwappedIds(1, 2))
@@ -593,7 +595,8 @@ public sealed partial class SchemaTests : IDisposable
     {
         var old = new ReplicatedGrainTester(typeof(First.Teller));
         await old.GetGrain<First.ITeller>("a").WithCallId("1").Send();
-        var lines = old.Export().Replace("result Send type=string", "result Send type=guid", StringComparison.Ordinal);
+        var lines = old.ExportRows()
+            .Replace("result Send type=string", "result Send type=guid", StringComparison.Ordinal);
         var service = RestoreUnchecked(lines, typeof(First.Teller));
         Assert.Contains("result Send has changed", Assert.Single(service.FindLosses(service.State)));
 
@@ -610,7 +613,7 @@ public sealed partial class SchemaTests : IDisposable
     {
         var old = new ReplicatedGrainTester(typeof(First.Teller));
         await old.GetGrain<First.ITeller>("a").Send();
-        var service = RestoreUnchecked(old.Export(), unfit);
+        var service = RestoreUnchecked(old.ExportRows(), unfit);
         var remedied = new ReplicatedGrainTester(typeof(Remedied.Teller));
         service.Apply(GrainCall.WhoAmI.Encode(), NextCallAfter(old)); // fits the state to the classes, in place of a poll
 
@@ -635,7 +638,7 @@ public sealed partial class SchemaTests : IDisposable
         var bytes = new byte[3 << 20];
         new Random(1).NextBytes(bytes);
         var text = Convert.ToBase64String(bytes);
-        var lines = (await StoreAsync(Array.Empty<byte>())).Export();
+        var lines = (await StoreAsync(Array.Empty<byte>())).ExportRows();
         File.WriteAllText(_file, lines.Replace("""{"$base64":""}""", $"\"{text}\"", StringComparison.Ordinal));
 
         var imported = ImportTests.Export(ImportTests.ImportFile(_file, [typeof(Crate<byte[]>)]));
@@ -646,7 +649,7 @@ public sealed partial class SchemaTests : IDisposable
     [Fact]
     public async Task An_import_compares_the_exported_schema_and_records_one_for_lines_without_it()
     {
-        var lines = (await StoreAsync(new Charge(3, 500))).Export().Split('\n');
+        var lines = (await StoreAsync(new Charge(3, 500))).ExportRows().Split('\n');
         File.WriteAllLines(_file, lines);
         AssertRefused("fee was stored", () => ImportTests.ImportFile(_file, [typeof(Crate<SwappedIds>)]));
 
@@ -663,10 +666,10 @@ public sealed partial class SchemaTests : IDisposable
     public async Task Exports_of_different_versions_cannot_be_joined()
     {
         var other = (await StoreAsync(new SwappedIds(3, 500)))
-            .Export()
+            .ExportRows()
             .Replace("Crate/a", "Crate/b", StringComparison.Ordinal);
 
-        File.WriteAllText(_file, (await StoreAsync(new Charge(3, 500))).Export() + other);
+        File.WriteAllText(_file, (await StoreAsync(new Charge(3, 500))).ExportRows() + other);
 
         AssertRefused("another ~schema/Crate", () => ImportTests.ImportFile(_file, [typeof(Crate<Charge>)]));
     }
@@ -735,7 +738,7 @@ public sealed partial class SchemaTests : IDisposable
     private static ReplicatedGrainTester Upgrade(ReplicatedGrainTester old, Type type)
     {
         var next = TesterOf(type);
-        next.Import(old.Export(), "*");
+        next.Import(old.ExportRows(), "*");
         return next;
     }
 
