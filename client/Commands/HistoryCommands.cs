@@ -27,6 +27,7 @@ internal static class HistoryCommands
                 parse.GetRequiredValue(grain),
                 parse.GetRequiredValue(key),
                 query,
+                isForProof: false,
                 cancelled
             );
             List<string> lines =

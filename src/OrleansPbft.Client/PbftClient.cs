@@ -479,7 +479,7 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
         if (
             _context.Options.CallIds is { } callIds
             && Cluster.Services[service] == GrainCall.Service
-            && operations.Any(GrainCall.HasId)
+            && operations.Any(GrainCall.UsesOwnId)
         )
             callIds.RequireOneKey();
         var (bundle, limits) = (Cluster.Address(operations, service), _context.Protocol);

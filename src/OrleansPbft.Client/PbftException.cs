@@ -148,10 +148,17 @@ public sealed class PbftResultUnreadableException(string message, Exception? inn
 public sealed class PbftCallIdConflictException(string message)
     : PbftException("call-id-conflict", message, mayHaveExecuted: true)
 {
-    internal static PbftCallIdConflictException Of(string id) =>
+    internal static PbftCallIdConflictException Of(string id, CallIdStatus first = CallIdStatus.NotRecorded) =>
         new(
-            $"A call with the id {id} exists, but differs in its grain, its method, or the spelling of its arguments. It may be an earlier attempt at the same work, "
-                + "so read the grain or its history to learn what it did."
+            $"A call with the id {id} exists, but differs in its grain, its method, or the spelling of its arguments. "
+                + first switch
+                {
+                    CallIdStatus.Done =>
+                        "That call is done, and may be an earlier attempt at the same work. Ask for its outcome.",
+                    CallIdStatus.Failed =>
+                        "That call has failed, and has changed nothing. Take another id for this one.",
+                    _ => "It may be an earlier attempt at the same work, so ask for its outcome.",
+                }
         )
         {
             IsFinal = true,

@@ -2,6 +2,7 @@ using System.Diagnostics.CodeAnalysis;
 using Orleans.Concurrency;
 using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft;
@@ -258,6 +259,39 @@ public abstract class ReplicatedGrain : IGrainBase
     /// True if that user or client has the role; false otherwise, and if the transaction has no caller.
     /// </returns>
     protected bool IsInRole(string role) => Transaction.CallerInfo?.Roles.Contains(role) == true;
+
+    /// <summary>Checks that an organisation has a domain in this cluster, for example before a transfer to it.</summary>
+    /// <param name="domain">Its name without an @, such as <c>bank</c>.</param>
+    /// <returns>
+    /// True if the cluster lists the domain. In a cluster without a list, and in a tester, true if a client has a name
+    /// in the domain, or may call for its users.
+    /// </returns>
+    /// <exception cref="ArgumentNullException"><paramref name="domain"/> is null.</exception>
+    protected bool DomainExists(string domain)
+    {
+        ArgumentNullException.ThrowIfNull(domain);
+        GrainMeter.Charge(GrainPrices.StepsPerLookup + domain.Length);
+        return Transaction.Clients.HasDomain(domain);
+    }
+
+    /// <summary>Checks that a name exists in <see cref="CallerDomain"/>, for example before a transfer to it.</summary>
+    /// <param name="name">The whole name, such as <c>ada@bank</c>.</param>
+    /// <returns>True if a key has the name, or a server has written for that user. Until then, a user is unknown.</returns>
+    /// <exception cref="OperationRejectedException">
+    /// The caller has no name, or the name is in another domain, whose names are not the caller's to learn.
+    /// </exception>
+    /// <exception cref="ArgumentNullException"><paramref name="name"/> is null.</exception>
+    protected bool NameExists(string name)
+    {
+        ArgumentNullException.ThrowIfNull(name);
+        GrainMeter.Charge((3 * GrainPrices.StepsPerLookup) + name.Length);
+        var (caller, clients) = (Transaction.CallerInfo, Transaction.Clients);
+        if (caller is null || (Domain.In(name) ?? caller.Domain) != caller.Domain)
+            throw new OperationRejectedException(
+                $"{nameof(NameExists)} needs a caller with a name, and answers only for that caller's domain. For other names, use {nameof(DomainExists)}."
+            );
+        return UserName.IsValid(name) && clients.DomainOf(name) == caller.Domain && clients.HasName(name);
+    }
 
     /// <summary>Publishes an event. Subscribers receive it if the transaction commits, and only then.</summary>
     /// <param name="event">

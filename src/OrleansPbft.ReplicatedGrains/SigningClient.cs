@@ -188,12 +188,31 @@ public sealed class SigningClient : IPbftClient
             }
         );
         var token = _signer.Sign(claims);
-        return token.Length <= SignedCall.MaxBytes
-            ? await SendAsync(token, claims, cancellationToken)
-            : throw new ArgumentException(
+        if (token.Length > SignedCall.MaxBytes)
+            throw new ArgumentException(
                 $"The signed call is {token.Length} bytes long, and the limit is {SignedCall.MaxBytes}. Nothing was sent.",
                 nameof(call)
             );
+        try
+        {
+            return await SendAsync(token, claims, cancellationToken);
+        }
+        catch (PbftCallIdConflictException) when (!isRead) // its receipt does not say how the first call ended
+        {
+            throw PbftCallIdConflictException.Of(claims.Id, await FindStatusAsync(claims.Id, cancellationToken));
+        }
+    }
+
+    private async Task<CallIdStatus> FindStatusAsync(string id, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return (await this.GetOutcomeAsync(id, cancellationToken: cancellationToken)).Status;
+        }
+        catch (PbftException) // the conflict is proven, and the caller must get it even without the detail
+        {
+            return CallIdStatus.NotRecorded;
+        }
     }
 
     private async Task<string> GetRelayIdAsync(CancellationToken cancellationToken)

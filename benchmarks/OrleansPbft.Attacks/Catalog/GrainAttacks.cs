@@ -156,6 +156,7 @@ internal static class GrainAttacks
                 GrainCall.GetMigrationStatus(nameof(ReadableGrain), after: null)
             )
             .AsRead(),
+        Of("GetOutcome", "the longest id", static _ => GrainCall.GetOutcome(new('x', GrainCall.MaxIdChars))).AsRead(),
         Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large")).AsRead(),
         (
             Of("GetState", "a state of 6 MB, which fits no reply", static _ =>

@@ -127,6 +127,12 @@ internal sealed record GrainCall(
     public static GrainCall GetMigrationStatus(string grain, string? after) =>
         With(nameof(GetMigrationStatus), grain, after);
 
+    /// <summary>Asks for the <see cref="CallIdOutcome"/> of a call.</summary>
+    /// <param name="client">The id or the name of the key that has signed the call; null for the asker's.</param>
+    /// <param name="user">The user for whom that key has called; null for none, or for the asker's own user.</param>
+    public static GrainCall GetOutcome(string id, string? client = null, string? user = null) =>
+        With(nameof(GetOutcome), id, client, user);
+
     /// <summary>Asks whether anything is stored for a grain.</summary>
     public static GrainCall Exists(string grain, string key) => With(nameof(Exists), grain, key);
 
@@ -161,8 +167,17 @@ internal sealed record GrainCall(
 
     /// <summary>Asks for a <see cref="GrainHistoryPage"/>.</summary>
     /// <param name="withRetired">True to get <see cref="GrainHistoryPage.Retired"/>, which older clients refuse.</param>
-    public static GrainCall ReadHistory(string grain, string key, HistoryQuery query, bool withRetired = false) =>
-        withRetired ? With(nameof(ReadHistory), grain, key, query, true) : With(nameof(ReadHistory), grain, key, query);
+    /// <param name="withIds">True to get each <see cref="HistoryEntry.CallId"/>, which older clients refuse too.</param>
+    public static GrainCall ReadHistory(
+        string grain,
+        string key,
+        HistoryQuery query,
+        bool withRetired = false,
+        bool withIds = false
+    ) =>
+        withRetired || withIds
+            ? With(nameof(ReadHistory), grain, key, query, withRetired, withIds)
+            : With(nameof(ReadHistory), grain, key, query);
 
     /// <summary>
     /// Asks for the stored grain data that has changed after a position in the change feed. The result is a
@@ -275,12 +290,18 @@ internal sealed record GrainCall(
         return hash.ToHashCode();
     }
 
-    /// <summary>True if an encoded call has an <see cref="Id"/>. False for malformed JSON, which replicas refuse.</summary>
-    public static bool HasId(ReadOnlyMemory<byte> operation)
+    /// <summary>
+    /// True if an encoded call has an <see cref="Id"/>, or asks for the outcome of one of its sender's ids. False for
+    /// malformed JSON, which replicas refuse.
+    /// </summary>
+    public static bool UsesOwnId(ReadOnlyMemory<byte> operation)
     {
         try
         {
-            return operation.Span.IndexOf("\"id\""u8) >= 0 && Decode(operation.Span).Id is not null;
+            return (operation.Span.IndexOf("\"id\""u8) >= 0 || operation.Span.IndexOf("\"GetOutcome\""u8) >= 0)
+                && Decode(operation.Span)
+                    is { Id: not null }
+                        or { Grain: "", Call: nameof(GetOutcome), Args: [_, { Json.Span: [(byte)'n', ..] }, ..] };
         }
         catch (OperationRejectedException)
         {

@@ -66,16 +66,18 @@ internal sealed class GrainClient(IPbftClient client)
     public Task<BundleAnswer> PollAsync(int items, CancellationToken cancellationToken) =>
         _service.SubmitAsync([.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], cancellationToken);
 
+    /// <param name="isForProof">True to leave out the calls' ids, so that a verifier of an earlier release reads the page.</param>
     public async Task<GrainHistoryPage> ReadHistoryAsync(
         string grain,
         string key,
         HistoryQuery query,
+        bool isForProof,
         CancellationToken cancellationToken
     ) =>
         HistoryJson.Decode(
             (
                 await AskAsync(
-                    GrainCall.ReadHistory(grain, key, query, withRetired: true),
+                    GrainCall.ReadHistory(grain, key, query, withRetired: true, withIds: !isForProof),
                     isReadOnly: true,
                     cancellationToken
                 )

@@ -273,6 +273,9 @@ internal sealed record GrainOperationTrace(
     /// without a caller, such as a reminder.
     /// </summary>
     public string? Caller { get; init; }
+
+    /// <summary>The id that the caller has given the call; null for none.</summary>
+    public string? CallId { get; init; }
 }
 
 /// <summary>One call of a grain.</summary>
@@ -293,6 +296,10 @@ internal sealed record GrainCallTrace(string Grain, string Key, string Method, i
     /// <summary>The name of the user for whom that client called; null for none.</summary>
     [JsonIgnore]
     public string? User { get; set; }
+
+    /// <inheritdoc cref="GrainOperationTrace.CallId"/>
+    [JsonIgnore]
+    public string? CallId { get; set; }
 
     /// <summary>When the call began, as a <see cref="Stopwatch"/> timestamp.</summary>
     [JsonIgnore]

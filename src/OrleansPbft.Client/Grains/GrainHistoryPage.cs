@@ -163,6 +163,10 @@ public sealed record HistoryEntry
     [JsonInclude]
     public HistoryCaller? Caller { get; internal init; }
 
+    /// <summary>The id of the client's call; null if it had none, in a proof, and before <c>FormatVersion</c> 2.</summary>
+    [JsonInclude]
+    public string? CallId { get; internal init; }
+
     /// <summary>The writing methods that re-entered the grain, or null. This entry includes their changes.</summary>
     [JsonInclude]
     public IReadOnlyList<string>? ReentrantMethods { get; internal init; }

@@ -21,6 +21,7 @@ internal static class HistoryProof
             grain,
             key,
             new() { Number = number, Parts = parts },
+            isForProof: true,
             cancellationToken
         );
         var receipt = await read.GetReceiptAsync(cancellationToken);

@@ -87,6 +87,8 @@ internal static class HistoryText
         yield return caller.User is { } user ? $"for {Show(user)}, as claimed by {signer}" : $"signed by {signer}";
         if (caller.Relay is { } relay)
             yield return $"relayed by {Show(caller.RelayName ?? $"{relay}")}";
+        if (entry.CallId is { } id)
+            yield return $"with the id {Show(id)}";
     }
 
     private static IEnumerable<string> DescribeDetails(HistoryEntry entry, ClusterId cluster) =>

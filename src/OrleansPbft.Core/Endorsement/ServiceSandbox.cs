@@ -37,11 +37,11 @@ internal sealed class ServiceSandbox
         _endorsed = endorsed;
         _table = table;
         _snapshot = new(table, _lease);
-        _runner = service.CreateRunner(options, (operation, failure) =>
+        _runner = service.CreateRunner(options, (operation, caller, failure) =>
         {
             // The calls of a closed sandbox fail because they cannot read rows, which is not worth reporting.
             if (Problem is null)
-                onFailed(operation, failure);
+                onFailed(operation, caller, failure);
         });
     }
 

@@ -4,7 +4,7 @@ using System.Text;
 namespace OrleansPbft.Core;
 
 /// <summary>Called when an operation has ended with an exception.</summary>
-internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Exception failure);
+internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, ClientId caller, Exception failure);
 
 /// <summary>
 /// Everything that replicas must agree on: the services, the client sessions with their cached replies, and the agreed
@@ -394,8 +394,8 @@ internal sealed class ReplicatedState
         return IsLost ? null : results;
     }
 
-    internal void ReportFailure(ReadOnlySpan<byte> operation, Exception failure) =>
-        OnOperationFailed?.Invoke(operation, failure);
+    internal void ReportFailure(ReadOnlySpan<byte> operation, ClientId caller, Exception failure) =>
+        OnOperationFailed?.Invoke(operation, caller, failure);
 
     /// <summary>The context of a batch's first operation, if that batch is the next to be executed.</summary>
     internal OperationContext ContextOf(Batch batch, SequenceNumber sequence)

@@ -200,6 +200,9 @@ internal sealed class GrainOutcomeApplier(
             _recorded.Dequeue();
         observer?.OnEnded(
             new(sequence, context.Position, context.Timestamp.ToDateTimeOffset(), $"{context.Client}", calls)
+            {
+                CallId = calls is [var first, ..] ? first.CallId : null,
+            }
         );
     }
 }

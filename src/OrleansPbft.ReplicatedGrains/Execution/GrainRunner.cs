@@ -78,7 +78,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
             // The item of such a poll would stay first in its queue for ever. Without an outcome, it is postponed.
             if (WorkScheduler.IsPoll(operation))
                 throw;
-            var result = Fail(call, operation, failure);
+            var result = Fail(call, operation, context.Client, failure);
             tried = CompleteFailure(call, () => result);
         }
 
@@ -110,7 +110,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         }
         catch (Exception failure)
         {
-            result = ResultOf(call, operation, failure);
+            result = ResultOf(call, operation, client, failure);
         }
 
         State.RollbackTo(call.Start); // OnActivateAsync may have written, even in a read
@@ -202,7 +202,7 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
             var isPassing = call.Ordered!.WaitsFor is not null;
-            var reason = Fail(call, guard.Request.Encode(), failure).Data;
+            var reason = Fail(call, guard.Request.Encode(), caller, failure).Data;
             return CompleteFailure(call, () => guard.OnFailed(reason, isPassing));
         }
     }
@@ -276,11 +276,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
     }
 
     /// <summary>Rolls a failed call back, reports its failure, and returns its result.</summary>
-    private OperationResult Fail(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)
+    private OperationResult Fail(RunningCall call, ReadOnlySpan<byte> operation, ClientId caller, Exception failure)
     {
         State.RollbackTo(call.Start);
         call.Ordered!.OnFailed(failure);
-        return ResultOf(call, operation, failure);
+        return ResultOf(call, operation, caller, failure);
     }
 
     /// <summary>
@@ -320,11 +320,11 @@ internal sealed class GrainRunner(GrainClasses classes, ProtocolOptions options,
                 $"The result is {result.Length} bytes; the limit is {options.MaxResultDataBytes - reservedBytes}."
             );
 
-    private OperationResult ResultOf(RunningCall call, ReadOnlySpan<byte> operation, Exception failure)
+    private OperationResult ResultOf(RunningCall call, ReadOnlySpan<byte> operation, ClientId caller, Exception failure)
     {
         call.Steps += GrainPrices.StepsPerFailure;
         if (failure is not ResultTooLargeException)
-            OnFailed?.Invoke(operation, failure);
+            OnFailed?.Invoke(operation, caller, failure);
         return OperationRunner.ResultOf(failure, options);
     }
 

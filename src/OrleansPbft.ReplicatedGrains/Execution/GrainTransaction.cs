@@ -117,6 +117,9 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
 
     public MemberKeys Members { get; }
 
+    /// <summary>The id of the call from outside; null if it has none, and in scheduled work.</summary>
+    public string? CallId { get; private set; }
+
     /// <summary>The scheduled work that the transaction runs; null for a call from outside.</summary>
     public ScheduledWork? Work { get; private set; }
 
@@ -253,6 +256,7 @@ internal sealed class GrainTransaction : GrainFactoryBase, IDisposable
             throw StateIsFull();
         if (call.Id is not null && invocation.Method.Result is not null)
             UseSchema(grain, new(SchemaKind.Result, invocation.Method.Name));
+        CallId = call.Id;
         Announce(path, invocation.Name);
         _calls.Run(invocation);
         return invocation.Result;

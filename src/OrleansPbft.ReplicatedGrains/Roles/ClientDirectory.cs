@@ -72,6 +72,25 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
     /// <summary>True if a key has this name, or has had it in a domain.</summary>
     public bool IsOfKey(string name) => state.Contains(ByName + name) || state.Contains(FormerName + name);
 
+    public ClientId? FindHolder(string name) =>
+        ClientId.TryParse(state.Get<string>(ByName + name), out var holder) ? holder : null;
+
+    /// <summary>True if a key has this name, or a server has written for it and no key has had it since.</summary>
+    public bool HasName(string name) =>
+        state.Contains(ByName + name) || (HasUser(name) && !state.Contains(FormerName + name));
+
+    /// <remarks>A cluster with one authority for all names lists no domains, so there each name is looked at.</remarks>
+    public bool HasDomain(string domain) =>
+        authority.HasDomains
+            ? authority.Find(domain) is not null
+            : state
+                .Range<ClientInfo>(ById)
+                .Any(row =>
+                {
+                    GrainMeter.Charge(GrainPrices.StepsPerLookup);
+                    return row.Value!.Domain == domain || row.Value.Users?.Domain == domain;
+                });
+
     /// <summary>Gets a client with the roles that count now; null if it has no name.</summary>
     public ClientInfo? Find(ClientId client) => FindStored(client) is { } stored ? Confine(stored) : null;
 
@@ -225,9 +244,6 @@ internal sealed class ClientDirectory(ServiceState state, RoleAuthorityList auth
             : throw new OperationRejectedException(
                 $"A role has {Domain.RoleRule}, and a client or a grant has at most {MaxRoles} roles."
             );
-
-    private ClientId? FindHolder(string name) =>
-        ClientId.TryParse(state.Get<string>(ByName + name), out var holder) ? holder : null;
 
     private ClientInfo Confine(ClientInfo stored)
     {

@@ -49,7 +49,7 @@ internal sealed class TestReplica : IGrainServiceObserver
         _service = new(classes, observer: this) { RoleAuthority = [Authority] };
         _state = new(new() { Cluster = new(4) }, default, _service)
         {
-            OnOperationFailed = (_, failure) => Failure = failure,
+            OnOperationFailed = (_, _, failure) => Failure = failure,
         };
     }
 

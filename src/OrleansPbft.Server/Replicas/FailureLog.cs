@@ -30,11 +30,17 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     private long _suppressed;
 
     /// <summary>Logs the failure of an operation.</summary>
-    public void Report(ReadOnlySpan<byte> operation, Exception failure)
+    public void Report(ReadOnlySpan<byte> operation, ClientId caller, Exception failure)
     {
         if (IsExplained(failure))
             return;
-        Report(GrainCall.NameIn(operation) ?? "An operation", failure);
+        var call = GrainCall.NameIn(operation) ?? "An operation";
+        if (!TryAdmit(call, failure, out var suppressed))
+            return;
+        var sent = UserClient.TryDecode(operation is [>= 0x80, ..] ? operation[1..] : operation);
+        var id = sent?.Id is null ? "" : $" with the id {Shorten(sent.Id)}";
+        var user = sent?.User is null ? "" : $" for {Shorten(sent.User.Name)}";
+        Write($"{Shorten(call)}{id}, from the client {caller}{user},", failure, suppressed);
     }
 
     /// <summary>Logs the failure of a call or a reminder.</summary>
@@ -42,11 +48,19 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     /// <param name="failure">The exception.</param>
     public void Report(string call, Exception failure)
     {
-        var cause = failure is OperationRejectedException { InnerException: { } inner } ? inner : failure;
-        if (!TryAdmit(call[(call.LastIndexOf('.') + 1)..], cause.GetType(), out var suppressed))
-            return;
-        if (call.Length > MaxNameLength)
-            call = $"{call[..(MaxNameLength / 2)]}...{call[^(MaxNameLength / 2)..]}";
+        if (TryAdmit(call, failure, out var suppressed))
+            Write(Shorten(call), failure, suppressed);
+    }
+
+    private static string Shorten(string name) =>
+        name.Length > MaxNameLength ? $"{name[..(MaxNameLength / 2)]}...{name[^(MaxNameLength / 2)..]}" : name;
+
+    private static Exception CauseOf(Exception failure) =>
+        failure is OperationRejectedException { InnerException: { } inner } ? inner : failure;
+
+    private void Write(string call, Exception failure, long suppressed)
+    {
+        var cause = CauseOf(failure);
         try
         {
             log.OperationFailed(call, LogLimiter.Describe(suppressed), Limit(cause));
@@ -68,8 +82,9 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
     private static bool IsExplained(Exception failure) =>
         failure is OperationRejectedException { InnerException: null };
 
-    private bool TryAdmit(string method, Type exception, out long suppressed)
+    private bool TryAdmit(string call, Exception failure, out long suppressed)
     {
+        var kind = (call[(call.LastIndexOf('.') + 1)..], CauseOf(failure).GetType());
         lock (_gate)
         {
             if (_logged.Count == 0 || time.GetElapsedTime(_periodBegan) >= Period)
@@ -78,7 +93,7 @@ internal sealed class FailureLog(TimeProvider time, ILogger<FailureLog> log)
                 _logged.Clear();
             }
 
-            var isAdmitted = _logged.Count < MaxPerPeriod && _logged.Add((method, exception));
+            var isAdmitted = _logged.Count < MaxPerPeriod && _logged.Add(kind);
             (suppressed, _suppressed) = (_suppressed, isAdmitted ? 0 : _suppressed + 1);
             return isAdmitted;
         }

@@ -45,7 +45,13 @@ public sealed class RetiredMemberTests
     {
         await Grain.Ship();
 
-        var page = await new GrainClient(_tester).ReadHistoryAsync("Shipper", "a", new() { Number = 1 }, Cancelled);
+        var page = await new GrainClient(_tester).ReadHistoryAsync(
+            "Shipper",
+            "a",
+            new() { Number = 1 },
+            isForProof: true,
+            Cancelled
+        );
 
         var proved = page.Entries[0].Events![0];
         AssertRetired(

@@ -171,7 +171,7 @@ public sealed class TransactionTests
         );
 
         Assert.Matches(
-            @"(?s)^EscapingGrain/a\.Escape failed, and has changed nothing.*FormatException.*EscapingGrain\.Escape.*TransactionTests\.cs",
+            @"(?s)^EscapingGrain/a\.Escape, from the client [0-9a-f]{32}, failed, and has changed nothing.*FormatException.*EscapingGrain\.Escape.*TransactionTests\.cs",
             await log.LineAsync("EscapingGrain/a.Escape")
         );
         await silo.StopAsync(Cancelled);

@@ -30,7 +30,7 @@ internal static class DirectCalls
 
     private static ICallRunner OpenRunner(ReplicatedGrainService service)
     {
-        var runner = service.CreateRunner(service.Options with { MaxBatchBytes = 128 << 20 }, static (_, failure) =>
+        var runner = service.CreateRunner(service.Options with { MaxBatchBytes = 128 << 20 }, static (_, _, failure) =>
             ExceptionDispatchInfo.Throw(failure)
         );
         runner.Open(service.State);

@@ -91,7 +91,7 @@ internal sealed class OperationRunner(
             var error = failure is OperationRejectedException ? BuiltInError.Of(failure) : null;
             var (status, reason) = ResultOf(failure, options, error);
             if (status is ExecutionStatus.Rejected or ExecutionStatus.Failed)
-                onFailed(operation, failure);
+                onFailed(operation, context.Client, failure);
             _failedWork += status == ExecutionStatus.ResultTooLarge ? options.MaxResultBytes : Work.OfFailure;
             Results.EndResult(status, reason.Span);
         }

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -13,4 +14,15 @@ internal sealed class CallIdFeature : CallFeature
         ];
 
     public override BatchFeature ForBatches(BatchContext context) => new CallIdSweeper(context.State);
+
+    public override byte[]? TryAnswer(BuiltInCall call) =>
+        call.Name == nameof(GrainCall.GetOutcome)
+            ? ServiceJson.Encode(
+                new OutcomeQuery(call.Transaction).Answer(
+                    call.Required<string>(0),
+                    call.Argument<string?>(1),
+                    call.Argument<string?>(2)
+                )
+            )
+            : null;
 }

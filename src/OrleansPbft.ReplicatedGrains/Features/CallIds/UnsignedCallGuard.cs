@@ -30,7 +30,12 @@ internal sealed class UnsignedCallGuard(RunningCall call, GrainCall request) : C
         }
 
         if (!CallDigest.Matches(spent.Digest.Span, Request, method, complete))
-            return Refuse(PbftCallIdConflictException.Of(Request.Id!));
+            return Refuse(
+                PbftCallIdConflictException.Of(
+                    Request.Id!,
+                    spent.Kind == SpentIdKind.Failed ? CallIdStatus.Failed : CallIdStatus.Done
+                )
+            );
         if (spent.Kind == SpentIdKind.Failed)
             return new(ExecutionStatus.Rejected, spent.Result);
         if (spent.Kind == SpentIdKind.ResultDropped)

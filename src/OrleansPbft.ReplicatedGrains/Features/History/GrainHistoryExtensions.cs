@@ -28,6 +28,7 @@ public static class GrainHistoryExtensions
                 GrainInterface.Of(typeof(TGrain)).Name,
                 key.Text,
                 query ?? new(),
+                isForProof: false,
                 cancellationToken
             ),
             new ClientGrainFactory(client).Reader

@@ -64,7 +64,8 @@ internal sealed class HistoryFeature : CallFeature
             notes,
             changes,
             Events: [],
-            Member: context.Member
+            Member: context.Member,
+            CallId: transaction.FormatVersion > 1 ? transaction.CallId : null
         );
     }
 
@@ -239,6 +240,7 @@ internal sealed class HistoryFeature : CallFeature
         if (header.Last == 0 && grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
         var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.FormatVersion);
+        var withIds = call.IsSet(4);
         return store.Read(query, readable, Show) with
         {
             EndsWithGap =
@@ -258,6 +260,8 @@ internal sealed class HistoryFeature : CallFeature
                     throw call.Refuse(grain, right, path.Key);
             }
 
+            if (!withIds)
+                entry = entry with { CallId = null };
             return (parts == HistoryParts.None ? entry : redactor.Apply(entry)).ToDocument(number, parts);
         }
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -254,6 +255,8 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
             || entry.Events.Any(static published => published?.Name is null)
         )
             return "it needs a valid time, and lists of changes and events.";
+        if (entry.CallId is { } id && GrainCall.FindIdProblem(id) is { } problem)
+            return problem;
         if (!ClusterId.TryParse(entry.Cluster, out _))
             return "it needs a cluster id of 32 hexadecimal digits.";
         HistoryJson.Decode(HistoryJson.Encode(new GrainHistoryPage("", "", [entry.ToDocument(1, HistoryParts.All)])));

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The row of a <see cref="HistoryEntry"/>. Reading it needs no class of the application.</summary>
 /// <param name="Time">The agreed time, in microseconds.</param>
 /// <param name="Member">The member that was charged for the entry, and is credited when it expires; or null.</param>
-[StoredAsArray(Optional = 1)]
+[StoredAsArray(Optional = 1, Added = 1)]
 internal sealed record StoredEntry(
     long Time,
     string Cluster,
@@ -21,7 +21,8 @@ internal sealed record StoredEntry(
     StoredHistoryEvent[] Events,
     string? Sender = null,
     string[]? Reentries = null,
-    string? Member = null
+    string? Member = null,
+    string? CallId = null
 )
 {
     /// <summary>The most JSON that the changes and events of one entry take. The rest of a result is for long keys and names.</summary>
@@ -40,6 +41,7 @@ internal sealed record StoredEntry(
             Cause = HistoryCause.Upgrade,
             Source = null,
             Caller = null,
+            CallId = null,
             Notes = Notes & ~HistoryNotes.CallerRevoked,
         };
 
@@ -82,6 +84,7 @@ internal sealed record StoredEntry(
             Source = Source,
             CallingGrain = Sender,
             Caller = Caller,
+            CallId = CallId,
             ReentrantMethods = Reentries,
             Notes = Notes,
             Changes = parts.HasFlag(HistoryParts.Values)

@@ -86,7 +86,7 @@ public sealed class SignedCallLimitTests : IDisposable
             MaxResultBytes = MaxResultBytes,
             MaxBatchBytes = maxBatchBytes,
         };
-        _runner = _grains.CreateRunner(options, static (_, _) => { });
+        _runner = _grains.CreateRunner(options, static (_, _, _) => { });
         _runner.Open(_grains.State);
         Run(GrainCall.SetRoles($"{Relay}", "relay@bank", []).Encode());
         Run(GrainCall.SetRoles($"{new CallSigner(_key).Id}", "ada@bank", [], isRelayed: true).Encode());

@@ -216,7 +216,7 @@ public sealed class IndexFillTests
     public async Task A_failed_call_begins_a_new_index_too_but_a_discarded_trial_does_not()
     {
         var service = Restore<TrimmingAsset>(await StoreAsync<PlainAsset>("ann"), clock: null);
-        var runner = service.CreateRunner(service.Options, static (_, _) => { });
+        var runner = service.CreateRunner(service.Options, static (_, _, _) => { });
         var before = service.State.Save();
         runner.Open(service.State);
 
@@ -278,7 +278,7 @@ public sealed class IndexFillTests
     {
         var service = Restore<IndexedAsset>(await StoreAsync<IndexedAsset>(Enumerable.Repeat("ann", 100)), clock: null);
         var runner = (GrainRunner)
-            service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
+            service.CreateRunner(service.Options, static (_, _, failure) => Assert.Fail($"{failure}"));
         runner.Open(service.State);
         var before = service.State.RowsScanned;
 

@@ -187,7 +187,7 @@ public sealed class MigrationScanTests
 
     private static ICallRunner Open(ReplicatedGrainService service)
     {
-        var runner = service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
+        var runner = service.CreateRunner(service.Options, static (_, _, failure) => Assert.Fail($"{failure}"));
         runner.Open(service.State);
         return runner;
     }

@@ -263,7 +263,7 @@ public sealed partial class SchemaTests : IDisposable
         var service = RestoreUnchecked(old.ExportRows(), typeof(Crate<RetiredFee>));
         service.Removals = Services.RemovalConsent.All;
         var runner = (GrainRunner)
-            service.CreateRunner(service.Options, static (_, failure) => Assert.Fail($"{failure}"));
+            service.CreateRunner(service.Options, static (_, _, failure) => Assert.Fail($"{failure}"));
         runner.Open(service.State);
         var call = new RunningCall(runner, new(NextCallAfter(old)), monitor: null, bytes: 0);
 

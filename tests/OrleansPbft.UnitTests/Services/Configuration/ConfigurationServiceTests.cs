@@ -473,7 +473,7 @@ public sealed class ConfigurationServiceTests
                 )
             );
         var verified = 0;
-        state.OnOperationFailed = (_, _) => verified++;
+        state.OnOperationFailed = (_, _, _) => verified++;
 
         state.Execute(new(1), BatchEncoding.Encode(now, [.. requests]), View.Initial, default, new());
 

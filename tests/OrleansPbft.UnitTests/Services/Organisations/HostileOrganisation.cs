@@ -67,6 +67,7 @@ internal sealed class HostileOrganisation
             ["Grains/ListIndexes"] = () => Encode(GrainCall.ListIndexes(Grain)),
             ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
             ["Grains/GetMigrationStatus"] = () => Encode(GrainCall.GetMigrationStatus(Grain, after: null)),
+            ["Grains/GetOutcome"] = () => Encode(GrainCall.GetOutcome("id", Owner())),
             ["Grains/Exists"] = () => Encode(GrainCall.Exists(Grain, Owner())),
             ["Grains/GetState"] = () => Encode(GrainCall.GetState(Grain, Owner())),
             ["Grains/ReadEntries"] = () =>

@@ -200,7 +200,7 @@ public sealed class SignedCallTests : IDisposable
     private TriedCall TryWhenFull(string token)
     {
         var grains = _relay.Cluster.Grains;
-        var runner = grains.CreateRunner(grains.Options, static (_, _) => { });
+        var runner = grains.CreateRunner(grains.Options, static (_, _, _) => { });
         runner.Open(grains.State.Copy());
         return runner.Run(
             Encoding.UTF8.GetBytes(token),
