@@ -31,6 +31,19 @@ public sealed class BuiltInErrorTests
     }
 
     [Fact]
+    public void A_sentence_abridges_long_arguments_and_lists_but_the_replicated_bytes_stay_whole()
+    {
+        var name = "x" + string.Concat(Enumerable.Repeat("\U0001F600", 10_000)) + "x";
+        var error = new BuiltInError("setting-unknown", name);
+
+        Assert.InRange(error.ToString().Length, 200, 300);
+        Assert.EndsWith("x' is not a setting of this cluster.", error.ToString(), StringComparison.Ordinal);
+        Assert.DoesNotContain(Rune.ReplacementChar, error.ToString().EnumerateRunes());
+        Assert.InRange(BuiltInError.Join(Enumerable.Repeat(error, 100)).ToString().Length, 3000, 5000);
+        Assert.EndsWith(name, Encoding.UTF8.GetString(error.Bytes), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void Each_code_is_used()
     {
         var source = string.Concat(

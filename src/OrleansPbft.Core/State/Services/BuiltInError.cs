@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Core;
 
 namespace OrleansPbft;
 
@@ -13,6 +14,7 @@ internal sealed class BuiltInError
     private const byte BeforeCode = 0xFF;
     private const byte BeforeArgument = 0xFE;
 
+    private const int MaxChars = 4000; // of a list of errors
     private const string DataKey = "OrleansPbft.BuiltInError";
 
     public BuiltInError(string code, params object?[] arguments)
@@ -61,11 +63,11 @@ internal sealed class BuiltInError
             List<string> fields = [];
             var error = errors[range];
             foreach (var part in error.Split(BeforeArgument))
-                fields.Add(Encoding.UTF8.GetString(error[part]));
+                fields.Add(ErrorText.Abridge(Encoding.UTF8.GetString(error[part])));
             sentences.Add(BuiltInErrorTexts.Format(fields[0], [.. fields.Skip(1)]));
         }
 
-        return string.Join(" ", sentences);
+        return ErrorText.Abridge(string.Join(" ", sentences), MaxChars);
     }
 
     public OperationRejectedException ToRejection() => AttachTo(new OperationRejectedException(ToString()));
