@@ -10,7 +10,7 @@ namespace OrleansPbft.Server;
 /// Why the link is not open. Null while the link is open, and before the first attempt to connect.
 /// </param>
 /// <param name="Refusal">
-/// Why this silo refused the peer's last connection, or a warning that two processes run as that peer; otherwise null.
+/// Why this silo has just refused the peer's connection, or a warning that two processes run as that peer; otherwise null.
 /// </param>
 internal sealed record LinkStatus(
     int Peer,

@@ -64,8 +64,8 @@ internal sealed class ReplicaLink(
     private TimeSpan _penalty = options.Penalty;
     private LinkEnd? _end;
     private string? _problem;
-    private string? _refusal;
-    private string? _twins;
+    private Warning? _refusal;
+    private Warning? _twins;
     private (string? Id, IPAddress? Address) _process; // of the peer's last accepted greeting
     private string? _formerProcess;
 
@@ -107,7 +107,7 @@ internal sealed class ReplicaLink(
                 : _isOpen ? null
                 : $"{_route.PeerName} is in epoch {_peerEpoch}, but this silo is in epoch {_route.Epoch}. The silo that is behind catches up automatically.";
             var (peer, address) = (_route.Peer.Index, _route.Address.ToString());
-            return new(peer, address, _isOpen, _pump.Bytes, _dropped, problem, _refusal ?? _twins);
+            return new(peer, address, _isOpen, _pump.Bytes, _dropped, problem, TextOf(_refusal) ?? TextOf(_twins));
         }
     }
 
@@ -173,10 +173,14 @@ internal sealed class ReplicaLink(
     }
 
     /// <summary>Notes why a greeting of the peer was refused.</summary>
-    public void OnRefused(string detail)
+    public void OnRefused(LinkRefusal reason, string detail)
     {
         lock (_gate)
-            _refusal = $"The link from replica {_route.Peer.Index} is refused: {detail}";
+        {
+            // An open link proves that both sides are in one epoch, so the greeting dates from before that.
+            if (reason != LinkRefusal.Epoch || !_isOpen)
+                _refusal = new($"The link from replica {_route.Peer.Index} is refused: {detail}", Now);
+        }
     }
 
     /// <summary>
@@ -463,9 +467,15 @@ internal sealed class ReplicaLink(
     {
         var isOpen = _connection is not null && _peerEpoch == _route.Epoch;
         if (isOpen && !_isOpen)
+        {
+            _refusal = null;
             _connection!.Send(_pump);
+        }
         else if (_isOpen && !isOpen)
+        {
             _pump = _route.CreatePump(options);
+        }
+
         _isOpen = isOpen;
     }
 
@@ -483,16 +493,23 @@ internal sealed class ReplicaLink(
             {
                 _twins = null; // a new process id means that the peer has restarted
             }
-            else if (_twins is null)
+            else
             {
-                _twins =
+                var text =
                     $"Two processes run as replica {_route.Peer.Index}, from {address} and {_process.Address}. Together they count as one faulty replica. Stop one of them.";
-                log.PeerRunsTwice(_twins);
+                if (TextOf(_twins) is null)
+                    log.PeerRunsTwice(text);
+                _twins = new(TextOf(_twins) ?? text, Now);
             }
 
             (_formerProcess, _process) = (_process.Id, (id, address));
         }
     }
+
+    private string? TextOf(Warning? warning) =>
+        warning is not null && Now - warning.SeenAt < options.WarningLifetime ? warning.Text : null;
+
+    private sealed record Warning(string Text, TimeSpan SeenAt);
 }
 
 /// <summary>The two ends of a link in one epoch, and where its envelopes go.</summary>

@@ -31,6 +31,9 @@ internal sealed class ReplicaLinkOptions
     /// <summary>The longest wait between attempts. A peer that comes back dials at once.</summary>
     public TimeSpan MaxReconnectAfter { get; set; } = TimeSpan.FromSeconds(5);
 
+    /// <summary>How long the status shows a refusal, or a peer's second process. While the cause lasts, each dial renews that.</summary>
+    public TimeSpan WarningLifetime { get; set; } = TimeSpan.FromSeconds(20);
+
     /// <summary>How long a peer may send nothing, or leave a write unread, before its link is closed.</summary>
     public TimeSpan MaxSilence { get; set; } = TimeLimits.Silence;
 

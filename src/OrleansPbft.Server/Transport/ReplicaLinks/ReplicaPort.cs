@@ -132,7 +132,7 @@ internal sealed class ReplicaPort(
             return;
         var isItsKey = route is not null && caller.Client == route.PeerKey.ClientId; // false for an impostor
         if (isItsKey && reason != LinkRefusal.NotUpgrade)
-            link!.OnRefused(detail);
+            link!.OnRefused(reason, detail);
         var limiter = _refusals.GetOrAdd((route?.Peer, reason), _ =>
             new(time.TimestampFrequency, burst: 1, perSecond: 1.0 / 60)
         );

@@ -137,6 +137,46 @@ public sealed class LinkIdentityTests : IDisposable
         );
     }
 
+    [Fact]
+    public async Task A_late_greeting_of_another_epoch_leaves_no_warning_beside_an_open_link()
+    {
+        var (self, certificate) = (_cluster.IdentityOf(0), _cluster.IdentityOf(1).Certificate);
+        await using var zero = await LinkedSilo.StartAsync(self);
+        await using var one = await LinkedSilo.StartAsync(_cluster.IdentityOf(1));
+        one.Links.Send(new(0), new byte[] { 1 });
+        await zero.NextAsync();
+
+        var query = $"cluster={self.Membership.ClusterId}&epoch=7&from=1&to=0";
+        Assert.Equal("Epoch", await RawLink.RefusalAsync(self, certificate, query: query));
+
+        Assert.Null(zero.Links.GetStatus()[0].Refusal);
+    }
+
+    [Fact]
+    public async Task A_refusal_and_a_second_process_are_forgotten_unless_they_recur()
+    {
+        var (self, certificate) = (_cluster.IdentityOf(0), _cluster.IdentityOf(1).Certificate);
+        ReplicaLinkOptions? limits = null;
+        await using var zero = await LinkedSilo.StartAsync(self, options =>
+            (limits = options).WarningLifetime = TimeSpan.MaxValue
+        );
+        foreach (var process in "xyx")
+        {
+            var query = $"cluster={self.Membership.ClusterId}&epoch=0&from=1&to=0&process={process}";
+            using var link = await RawLink.DialAsync(self, certificate, query: query);
+            await link.SendAsync(PortUnderTest.Frame(new byte[] { 1 }));
+            await zero.NextAsync();
+        }
+
+        Assert.Contains("Two processes", zero.Links.GetStatus()[0].Refusal);
+        await RawLink.RefusalAsync(self, certificate, query: "cluster=another&from=1&to=0");
+        Assert.Contains("another cluster", zero.Links.GetStatus()[0].Refusal);
+
+        limits!.WarningLifetime = TimeSpan.Zero;
+
+        Assert.Null(zero.Links.GetStatus()[0].Refusal);
+    }
+
     /// <summary>However often a peer is refused, the log mentions it once. The counter counts every time.</summary>
     [Fact]
     [Trait("Category", "Long")]
