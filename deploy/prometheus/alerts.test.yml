@@ -155,6 +155,24 @@ tests:
         expr: *firing
         exp_samples: []
 
+  - name: A divergence between two scrapes fires for an hour, and one that is also scraped fires once
+    interval: 1m
+    input_series:
+      - { series: 'up{job="orleanspbft"}', values: 1x150 }
+      - { series: 'pbft_divergences_total', values: 0x4 1x94 2x50 }
+      - { series: 'pbft_replica_state{pbft_state="Diverged"}', values: _x100 1 stale }
+    promql_expr_test:
+      - eval_time: 6m
+        expr: *firing
+        exp_samples: &diverged
+          - { labels: '{alertname="PbftReplicaDiverged"}', value: 1 }
+      - eval_time: 70m
+        expr: *firing
+        exp_samples: []
+      - eval_time: 102m
+        expr: *firing
+        exp_samples: *diverged
+
   - name: The first event of a counter fires for an hour, and so does a later one
     interval: 1m
     input_series:

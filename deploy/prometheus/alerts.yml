@@ -91,9 +91,11 @@ groups:
           summary: Replica {{ $labels.pbft_replica }} at {{ $labels.instance }} has halted.
           remedy: Its log says why. Repair that, and restart the silo. 'pbft docs storage' explains the errors of journals.
 
-      # The replica repairs its state by itself, but the cause remains.
+      # The replica repairs its state by itself, but the cause remains. Only the counter shows a repair between two scrapes.
       - alert: PbftReplicaDiverged
-        expr: max_over_time(pbft_replica_state{pbft_state=~"Diverged|Split"}[1h]) == 1
+        expr: |
+          increase(pbft_divergences_total[1h]) > 0
+          or ignoring (pbft_state) max_over_time(pbft_replica_state{pbft_state=~"Diverged|Split"}[1h]) == 1
         labels:
           severity: critical
         annotations:

@@ -233,6 +233,9 @@ internal sealed class ReplicaObserver : ILoopObserver
             case ProtocolEventKind.Deferred:
                 _metrics.OnDeferred(_id.Index, what.Requests);
                 break;
+            case ProtocolEventKind.StateDiverged:
+                _metrics.OnDiverged(_id.Index);
+                goto default;
             default:
                 _maintenance.OnEvent(what, now);
                 break;

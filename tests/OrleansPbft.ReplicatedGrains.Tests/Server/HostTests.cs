@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.Metrics.Testing;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
@@ -75,6 +76,10 @@ public sealed class HostTests
         );
         var client = silo.Services.GetRequiredService<GrainClient>();
         var history = silo.Services.GetRequiredService<Server.CurrentEpoch>().Value.History;
+        using var divergences = new MetricCollector<long>(
+            silo.Services.GetRequiredService<Node.ReplicaMetrics>().Meter,
+            "pbft.divergences"
+        );
 
         silo.Services.GetRequiredService<SiloNodes>()
             .TryInspect<ReplicatedGrainService, object>(static grains =>
@@ -97,6 +102,8 @@ public sealed class HostTests
 
         await EventuallyAsync(() => Task.FromResult(Events("DifferenceFound").Any()));
         Assert.Equal(8, Assert.Single(Events("StateDiverged")).Sequence);
+        divergences.RecordObservableInstruments();
+        Assert.Equal(1, divergences.GetMeasurementSnapshot().Sum(static counted => counted.Value));
         Assert.Contains(
             "NondeterministicGrain/a",
             Assert.Single(Events("DifferenceFound")).Text,

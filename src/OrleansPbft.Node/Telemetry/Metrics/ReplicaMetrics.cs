@@ -87,6 +87,11 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         "{accusation}",
         "Messages that prove their sender faulty, by kind."
     );
+    private readonly TaggedCounter _divergences = meter.Counter(
+        "pbft.divergences",
+        "{divergence}",
+        "Times that a replica's state differed from the state that a quorum certified."
+    );
     private readonly TaggedCounter _resent = meter.Counter(
         "pbft.messages.resent",
         "{message}",
@@ -143,6 +148,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         _ignored.Declare(PbftTelemetry.Reason, IgnoreNames, tag);
         _busy.Declare(tag);
         _deferred.Declare(tag);
+        _divergences.Declare(tag);
         _callProblems.Declare(Problem, CallProblemDocument.Kinds, tag);
         _accusations.Declare(Evidence, Enum.GetNames<EvidenceKind>(), tag);
         _suspicions.Declare(PbftTelemetry.Cause, Enum.GetNames<SuspicionCause>(), tag);
@@ -388,6 +394,8 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
 
     public void OnAccusation(int replica, EvidenceKind kind) =>
         _accusations.Add(1, ReplicaTags[replica], new(Evidence, kind.ToString()));
+
+    public void OnDiverged(int replica) => _divergences.Add(1, ReplicaTags[replica]);
 
     public void OnResent(int replica, int peer, long messages) =>
         _resent.Add(messages, ReplicaTags[replica], PeerTags[peer]);
