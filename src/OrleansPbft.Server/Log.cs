@@ -171,6 +171,9 @@ internal static partial class Log
     )]
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
 
+    [LoggerMessage(1408, LogLevel.Warning, "{Warning}")]
+    public static partial void TelemetrySettingIgnored(this ILogger log, string warning);
+
     [LoggerMessage(
         1460,
         LogLevel.Error,

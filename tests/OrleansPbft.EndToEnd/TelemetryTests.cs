@@ -247,23 +247,17 @@ public sealed class TelemetryTests
     }
 
     [Fact]
-    public async Task A_silo_does_not_start_with_an_invalid_collector_address_or_protocol()
+    public async Task A_silo_does_not_start_with_an_invalid_collector_address()
     {
         await using var silo = ProgramProcess.Start(
             "Silo",
             ["--Urls=http://127.0.0.1:0", SiloProcess.InMemory],
-            ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost"),
-            ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/json")
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "localhost")
         );
 
         Assert.Equal(2, await silo.ExitAsync());
         Assert.Contains(
             "OTEL_EXPORTER_OTLP_ENDPOINT ('localhost') must be an address such as http://127.0.0.1:4317.",
-            silo.Errors,
-            StringComparison.Ordinal
-        );
-        Assert.Contains(
-            "OTEL_EXPORTER_OTLP_PROTOCOL ('http/json') must be grpc or http/protobuf.",
             silo.Errors,
             StringComparison.Ordinal
         );
@@ -322,6 +316,7 @@ public sealed class TelemetryTests
             ("pbft.link.queue", "By"),
             ("pbft.replica.state", "{replica}"),
             ("pbft.link.dials", "{dial}"),
+            ("pbft.divergences", "{divergence}"),
             ("pbft.accusations", "{accusation}"), // nobody has lied, but counters begin at 0
             ("pbft.client.receiver.failures", "{failure}"),
         ];

@@ -15,31 +15,25 @@ internal sealed class OtlpSettings
 
     private const string Prefix = "OTEL_EXPORTER_OTLP_";
     private static readonly string[] Signals = ["TRACES", "METRICS", "LOGS"];
-    private static readonly string[] Protocols = ["grpc", "http/protobuf"];
+    private static readonly Dictionary<string, OtlpExportProtocol> Protocols = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ["grpc"] = OtlpExportProtocol.Grpc,
+        ["http/protobuf"] = OtlpExportProtocol.HttpProtobuf,
+    };
 
-    private readonly List<string> _problems = [];
+    private readonly SortedSet<string> _problems = new(StringComparer.Ordinal);
+    private readonly SortedSet<string> _warnings = new(StringComparer.Ordinal);
     private readonly IConfiguration _configuration;
 
     /// <summary>Reads and checks the settings. The configuration must include the environment variables.</summary>
     public OtlpSettings(IConfiguration configuration)
     {
         _configuration = configuration;
-        CheckEndpoint(configuration, Endpoint);
-        CheckProtocol(configuration, $"{Prefix}PROTOCOL");
-        foreach (var signal in Signals)
-        {
-            CheckEndpoint(configuration, $"{Prefix}{signal}_ENDPOINT");
-            CheckProtocol(configuration, $"{Prefix}{signal}_PROTOCOL");
-            var exporter = configuration[$"OTEL_{signal}_EXPORTER"];
-            Require(
-                exporter is null or "" or "otlp" or "none",
-                $"OTEL_{signal}_EXPORTER ('{exporter}') must be otlp or none."
-            );
-        }
-
-        Traces = IsWanted(configuration, Signals[0]);
-        Metrics = IsWanted(configuration, Signals[1]);
-        Logs = IsWanted(configuration, Signals[2]);
+        if (string.Equals(Get("OTEL_SDK_DISABLED"), "true", StringComparison.OrdinalIgnoreCase))
+            return;
+        Traces = IsWanted(Signals[0]);
+        Metrics = IsWanted(Signals[1]);
+        Logs = IsWanted(Signals[2]);
     }
 
     /// <summary>True if spans are exported.</summary>
@@ -54,10 +48,11 @@ internal sealed class OtlpSettings
     /// <summary>True if anything is exported.</summary>
     public bool Any => Traces || Metrics || Logs;
 
-    /// <summary>
-    /// An error message for each invalid variable. The exporter itself would silently ignore such variables.
-    /// </summary>
-    public IReadOnlyList<string> Problems => _problems;
+    /// <summary>An error for each invalid endpoint. The exporter would silently send to its default address instead.</summary>
+    public IReadOnlyCollection<string> Problems => _problems;
+
+    /// <summary>A warning for each unsupported value, which OpenTelemetry's specification says to ignore.</summary>
+    public IReadOnlyCollection<string> Warnings => _warnings;
 
     public void ApplyToTraces(OtlpExporterOptions exporter) => Apply(Signals[0], exporter);
 
@@ -68,49 +63,39 @@ internal sealed class OtlpSettings
     /// <summary>Applies the variables of one signal, which <c>AddOtlpExporter</c> does not read.</summary>
     private void Apply(string signal, OtlpExporterOptions exporter)
     {
-        if (Get("ENDPOINT") is { } endpoint)
+        if (Own("ENDPOINT") is { } endpoint)
             exporter.Endpoint = new(endpoint);
-        if (Get("PROTOCOL") is { } protocol)
-            exporter.Protocol = protocol == "grpc" ? OtlpExportProtocol.Grpc : OtlpExportProtocol.HttpProtobuf;
-        if (Get("HEADERS") is { } headers)
+        if (Protocols.TryGetValue(Get(FindKey(signal, "PROTOCOL")) ?? "", out var protocol))
+            exporter.Protocol = protocol; // the exporter reads the common variable only in lower case
+        if (Own("HEADERS") is { } headers)
             exporter.Headers = headers;
-        if (int.TryParse(Get("TIMEOUT"), CultureInfo.InvariantCulture, out var milliseconds))
+        if (int.TryParse(Own("TIMEOUT"), CultureInfo.InvariantCulture, out var milliseconds))
             exporter.TimeoutMilliseconds = milliseconds;
-        if (Enum.TryParse<OtlpExportCompression>(Get("COMPRESSION"), ignoreCase: true, out var compression))
+        if (Enum.TryParse<OtlpExportCompression>(Own("COMPRESSION"), ignoreCase: true, out var compression))
             exporter.Compression = compression;
 
-        string? Get(string name) => _configuration[$"{Prefix}{signal}_{name}"] is { Length: > 0 } value ? value : null;
+        string? Own(string name) => Get($"{Prefix}{signal}_{name}");
     }
 
-    private static bool IsWanted(IConfiguration configuration, string signal) =>
-        configuration[$"OTEL_{signal}_EXPORTER"] != "none"
-        && !string.Equals(configuration["OTEL_SDK_DISABLED"], "true", StringComparison.OrdinalIgnoreCase)
-        && (
-            configuration[Endpoint] is { Length: > 0 } || configuration[$"{Prefix}{signal}_ENDPOINT"] is { Length: > 0 }
-        );
-
-    private void CheckEndpoint(IConfiguration configuration, string key)
+    private bool IsWanted(string signal)
     {
-        if (configuration[key] is not { Length: > 0 } endpoint)
-            return;
-        var isAddress =
-            Uri.TryCreate(endpoint, UriKind.Absolute, out var uri)
-            && (uri.Scheme == Uri.UriSchemeHttp || uri.Scheme == Uri.UriSchemeHttps);
-        Require(isAddress, $"{key} ('{endpoint}') must be an address such as http://127.0.0.1:4317.");
+        var (exporterKey, endpointKey) = ($"OTEL_{signal}_EXPORTER", FindKey(signal, "ENDPOINT"));
+        var exporters = Get(exporterKey)?.Split(',', StringSplitOptions.TrimEntries) ?? ["otlp"];
+        foreach (var unknown in exporters.Except(["otlp", "none"], StringComparer.OrdinalIgnoreCase))
+            _warnings.Add($"{exporterKey} has '{unknown}', which is ignored. Only otlp and none are supported.");
+        if (!exporters.Contains("otlp", StringComparer.OrdinalIgnoreCase) || Get(endpointKey) is not { } endpoint)
+            return false;
+        if (!Uri.TryCreate(endpoint, UriKind.Absolute, out var uri) || uri.Scheme is not ("http" or "https"))
+            _problems.Add($"{endpointKey} ('{endpoint}') must be an address such as http://127.0.0.1:4317.");
+        var protocolKey = FindKey(signal, "PROTOCOL");
+        if (Get(protocolKey) is { } protocol && !Protocols.ContainsKey(protocol))
+            _warnings.Add($"{protocolKey} ('{protocol}') is ignored. Only grpc and http/protobuf are supported.");
+        return true;
     }
 
-    private void CheckProtocol(IConfiguration configuration, string key)
-    {
-        var protocol = configuration[key];
-        Require(
-            protocol is null or "" || Protocols.Contains(protocol),
-            $"{key} ('{protocol}') must be {string.Join(" or ", Protocols)}."
-        );
-    }
+    /// <summary>Returns the name of the signal's own variable if that is set, and otherwise of the common one.</summary>
+    private string FindKey(string signal, string name) =>
+        Get($"{Prefix}{signal}_{name}") is null ? Prefix + name : $"{Prefix}{signal}_{name}";
 
-    private void Require(bool holds, string problem)
-    {
-        if (!holds)
-            _problems.Add(problem);
-    }
+    private string? Get(string key) => _configuration[key]?.Trim() is { Length: > 0 } value ? value : null;
 }

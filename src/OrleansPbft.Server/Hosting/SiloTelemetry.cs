@@ -17,7 +17,8 @@ internal sealed class SiloTelemetry(
     IOptions<PbftOptions> options,
     IConfiguration configuration,
     IHostEnvironment environment,
-    IServiceProvider services
+    IServiceProvider services,
+    ILogger<SiloTelemetry> log
 ) : IHostedService
 {
     private readonly List<TelemetryExport> _exports = [];
@@ -41,6 +42,8 @@ internal sealed class SiloTelemetry(
     public Task StartAsync(CancellationToken cancellationToken)
     {
         _exports.Add(new(services));
+        foreach (var warning in otlp.Warnings)
+            log.TelemetrySettingIgnored(warning);
         var telemetry = options.Value.Telemetry;
         var isPrinted = telemetry.Console && environment.IsDevelopment();
         // If this silo exports no traces, leave the sampling to other listeners in this process.

@@ -63,7 +63,7 @@ public sealed class TelemetryExportTests : IDisposable
                     OtlpSettings.Endpoint,
                     address,
                     "OTEL_EXPORTER_OTLP_PROTOCOL",
-                    "http/protobuf",
+                    "HTTP/Protobuf",
                     "OTEL_SERVICE_NAME",
                     "named-by-the-environment"
                 )
@@ -89,8 +89,8 @@ public sealed class TelemetryExportTests : IDisposable
 
     [Theory]
     [InlineData("/v1/metrics /v1/traces", OtlpSettings.Endpoint, "", "OTEL_LOGS_EXPORTER")]
-    [InlineData("/v1/logs /v1/traces", OtlpSettings.Endpoint, "", "OTEL_METRICS_EXPORTER")]
-    [InlineData("/v1/logs /v1/metrics", OtlpSettings.Endpoint, "", "OTEL_TRACES_EXPORTER")]
+    [InlineData("/v1/logs /v1/traces", OtlpSettings.Endpoint, "", "OTEL_METRICS_EXPORTER", "prometheus")]
+    [InlineData("/v1/logs /v1/metrics", OtlpSettings.Endpoint, "", "OTEL_TRACES_EXPORTER", "NONE")]
     [InlineData("/spans", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "/spans", "OTHER")]
     [InlineData("/numbers", "OTEL_EXPORTER_OTLP_METRICS_ENDPOINT", "/numbers", "OTHER")]
     [InlineData("/lines", "OTEL_EXPORTER_OTLP_LOGS_ENDPOINT", "/lines", "OTHER")]
@@ -98,7 +98,8 @@ public sealed class TelemetryExportTests : IDisposable
         string paths,
         string endpoint,
         string path,
-        string none
+        string exporterKey,
+        string exporter = "none"
     )
     {
         using var receiver = new HttpListener();
@@ -106,8 +107,8 @@ public sealed class TelemetryExportTests : IDisposable
         var variables = Variables.Of([
             endpoint,
             Listen(receiver) + path,
-            none,
-            "none",
+            exporterKey,
+            exporter,
             .. own.SelectMany(static signal =>
                 new[]
                 {
