@@ -12,9 +12,11 @@ namespace OrleansPbft.Gateway;
 /// <remarks>
 /// Orleans' gateways send no keep-alives, so only TCP can tell a dead connection from a slow one. The silo's kernel
 /// acknowledges packets even while the silo is busy. The limit is below <see cref="Core.TimeLimits.Silence"/>, because
-/// it starts again when a client turns to its next gateway.
+/// it starts again when a client turns to its next gateway. It also ends a connection whose buffers a paused silo has
+/// let fill, with the ordinary calls on it. So it applies only if the host's PBFT client sends through Orleans.
 /// </remarks>
-internal sealed class OrleansClientSockets : IConfigureOptions<ClientConnectionOptions>
+internal sealed class OrleansClientSockets(IOptions<PbftClientOptions> client)
+    : IConfigureOptions<ClientConnectionOptions>
 {
     private const int UserTimeout = 18; // TCP_USER_TIMEOUT
     private const int UserTimeoutMilliseconds = 3000;
@@ -25,11 +27,15 @@ internal sealed class OrleansClientSockets : IConfigureOptions<ClientConnectionO
         );
 
     public void Configure(ClientConnectionOptions options) =>
-        options.ConfigureConnection(static connections =>
-            connections.Use(static next =>
+        options.ConfigureConnection(connections =>
+            connections.Use(next =>
                 connection =>
                 {
-                    if (OperatingSystem.IsLinux() && FindSocket(connection) is { } socket)
+                    if (
+                        OperatingSystem.IsLinux()
+                        && client.Value.Gateway is OrleansGateway
+                        && FindSocket(connection) is { } socket
+                    )
                         LimitSilence(socket);
                     return next(connection);
                 }

@@ -5,7 +5,6 @@ using Orleans.Serialization;
 using Orleans.Serialization.Cloning;
 using Orleans.Serialization.Serializers;
 using OrleansPbft.Client;
-using OrleansPbft.Gateway;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
@@ -18,10 +17,7 @@ public static class PbftSerializationExtensions
     /// refuse the calls of an Orleans client that has not called this method. Also lets ordinary grains pass on the
     /// exceptions of replicated grains, and those of their values that Orleans cannot serialize.
     /// </summary>
-    /// <remarks>
-    /// Call this method for an Orleans client. On Linux, that client then also closes a dead connection after 3 s. The
-    /// methods that set up a silo add the serializer themselves.
-    /// </remarks>
+    /// <remarks>Call this method for an Orleans client. The methods that set up a silo add the serializer themselves.</remarks>
     /// <returns><paramref name="services"/>, for chaining.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="services"/> is null.</exception>
     public static IServiceCollection AddPbftSerializer(this IServiceCollection services)
@@ -31,7 +27,6 @@ public static class PbftSerializationExtensions
             return services;
         services.AddSingleton<OrleansReferences>();
         services.TryAddSingleton<SkippedMembers>();
-        OrleansClientSockets.AddTo(services);
 
         // Orleans takes the first provider, codec and converter that accept a type.
         services.Insert(
@@ -48,8 +43,18 @@ public static class PbftSerializationExtensions
         services.AddSingleton<IGeneralizedCodec, OrleansFallbackCodec>();
         services.AddSingleton<IGeneralizedCopier, OrleansFallbackCodec>();
         services.AddSingleton<ITypeFilter, OrleansFallbackCodec>();
-        return services.Configure<ExceptionSerializationOptions>(static exceptions =>
-            exceptions.SupportedExceptionTypeFilter = static _ => true
-        );
+        services.AddOptions<ExceptionSerializationOptions>().PostConfigure<IServiceProvider>(CarryOtherExceptions);
+        return services;
+    }
+
+    /// <summary>A replicated grain may throw any type. An exception that has a codec in the application keeps it.</summary>
+    private static void CarryOtherExceptions(ExceptionSerializationOptions options, IServiceProvider services)
+    {
+        var isChosen = options.SupportedExceptionTypeFilter;
+        options.SupportedExceptionTypeFilter = type =>
+            isChosen?.Invoke(type) == true
+            || !services
+                .GetServices<IGeneralizedCodec>()
+                .Any(codec => codec is not ExceptionCodec && codec.IsSupportedType(type));
     }
 }

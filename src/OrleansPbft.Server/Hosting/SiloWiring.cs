@@ -208,7 +208,7 @@ internal static class SiloWiring
         services.AddMetrics();
         // Our grains throw the client's exceptions, and Orleans by default carries only those of .NET.
         services.Configure<ExceptionSerializationOptions>(static exceptions =>
-            exceptions.SupportedExceptionTypeFilter = static _ => true
+            exceptions.SupportedNamespacePrefixes.Add(nameof(OrleansPbft))
         );
         IGrainsModule.Deployed?.AddServices(services);
         services.AddSingleton<ReplicaMetrics>();

@@ -146,9 +146,14 @@ public sealed class DeadConnectionTests : IDisposable
     /// <summary>Also fails if a new version of Orleans keeps its socket in another field.</summary>
     [Theory]
     [Trait("Category", "Long")]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task An_Orleans_client_has_the_kernel_give_up_dead_connections(bool hasPbftClient)
+    [InlineData(true, true, 3000)]
+    [InlineData(true, false, 0)]
+    [InlineData(false, false, 0)]
+    public async Task Only_a_client_that_sends_through_Orleans_has_the_kernel_give_up_its_dead_connections(
+        bool hasPbftClient,
+        bool usesOrleans,
+        int userTimeout
+    )
     {
         Requires.Linux("TCP_USER_TIMEOUT");
         using var gateway = new TcpListener(IPAddress.Loopback, 0);
@@ -159,11 +164,16 @@ public sealed class DeadConnectionTests : IDisposable
             .UseOrleansClient(orleans =>
             {
                 orleans.UseStaticClustering((IPEndPoint)gateway.LocalEndpoint);
-                _ = hasPbftClient
-                    ? orleans.Services.AddPbftClient(client =>
-                        (client.UseOrleans().Key, client.Cluster) = (_key, replicas.Cluster)
-                    )
-                    : orleans.Services.AddPbftSerializer();
+                orleans.Services.AddPbftSerializer();
+                if (hasPbftClient)
+                    orleans.Services.AddPbftClient(client =>
+                    {
+                        (client.Key, client.Cluster) = (_key, replicas.Cluster);
+                        if (usesOrleans)
+                            client.UseOrleans();
+                        else
+                            client.Endpoints = [new($"http://{gateway.LocalEndpoint}")];
+                    });
                 orleans.Configure<ClientConnectionOptions>(options =>
                     options.ConfigureConnection(connections =>
                         connections.Use(next =>
@@ -180,7 +190,8 @@ public sealed class DeadConnectionTests : IDisposable
         using var stop = new CancellationTokenSource();
         var starting = host.StartAsync(stop.Token);
 
-        Assert.Equal((3000, 1), await limits.Task.InTime());
+        var (timeout, keepAliveSeconds) = await limits.Task.InTime();
+        Assert.Equal((userTimeout, usesOrleans), (timeout, keepAliveSeconds is 1));
 
         await stop.CancelAsync();
         gateway.Stop();

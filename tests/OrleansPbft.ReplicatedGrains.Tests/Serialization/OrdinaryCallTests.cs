@@ -1,0 +1,46 @@
+using System.Buffers;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization;
+using Orleans.Serialization.Buffers;
+using Orleans.Serialization.Serializers;
+using Orleans.Serialization.WireProtocol;
+
+namespace OrleansPbft.ReplicatedGrains.Tests;
+
+/// <summary>What an application's own codecs serialize is unchanged by <c>AddPbftSerializer</c>.</summary>
+public sealed class OrdinaryCallTests
+{
+    [Fact]
+    public void An_exception_keeps_the_codec_that_the_application_has_for_it()
+    {
+        using var services = new ServiceCollection()
+            .AddSerializer()
+            .AddSingleton<IGeneralizedCodec, OwnCodec>()
+            .AddPbftSerializer()
+            .BuildServiceProvider();
+        var codecs = services.GetRequiredService<CodecProvider>();
+
+        Assert.IsType<OwnCodec>(codecs.GetCodec(typeof(OwnException)));
+        Assert.IsType<ExceptionCodec>(codecs.GetCodec(typeof(OtherException)));
+    }
+
+    private sealed class OwnException : Exception;
+
+    private sealed class OtherException : Exception;
+
+    /// <summary>Only the choice of this codec is tested.</summary>
+    private sealed class OwnCodec : IGeneralizedCodec
+    {
+        public bool IsSupportedType(Type type) => type == typeof(OwnException);
+
+        public void WriteField<TBufferWriter>(
+            ref Writer<TBufferWriter> writer,
+            uint fieldIdDelta,
+            Type? expectedType,
+            object? value
+        )
+            where TBufferWriter : IBufferWriter<byte> => throw new NotSupportedException();
+
+        public object ReadValue<TInput>(ref Reader<TInput> reader, Field field) => throw new NotSupportedException();
+    }
+}
