@@ -1,6 +1,6 @@
 using System.Globalization;
+using System.Net.ServerSentEvents;
 using System.Runtime.CompilerServices;
-using System.Text;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 
@@ -31,11 +31,12 @@ internal static class EventFeed
         using var http = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         using var response = await OpenAsync(http, endpoint, path, cancellationToken);
         await using var stream = await response.Content.ReadAsStreamAsync(cancellationToken);
-        var reader = new EventStreamReader(stream);
-        while (await NextAsync(reader, endpoint, cancellationToken) is { } next)
+        await using var limited = new LimitedEventStream(stream);
+        await using var events = limited.ReadEventsAsync(cancellationToken).GetAsyncEnumerator(cancellationToken);
+        while (await MoveNextAsync(events, endpoint, cancellationToken))
         {
-            if (next.Name == "protocol")
-                yield return SiloHttp.Read(next.Data, TraceJson.Default.EventDocument, endpoint, path);
+            if (events.Current.EventType == "protocol")
+                yield return SiloHttp.Read(events.Current.Data, TraceJson.Default.EventDocument, endpoint, path);
         }
     }
 
@@ -69,20 +70,20 @@ internal static class EventFeed
         }
     }
 
-    private static async ValueTask<(string Name, byte[] Data)?> NextAsync(
-        EventStreamReader reader,
+    private static async ValueTask<bool> MoveNextAsync(
+        IAsyncEnumerator<SseItem<byte[]>> events,
         Uri endpoint,
         CancellationToken cancellationToken
     )
     {
         try
         {
-            return await reader.ReadAsync(cancellationToken);
+            return await events.MoveNextAsync();
         }
         catch (InvalidDataException e)
         {
             throw SiloHttp.Failure(
-                $"{endpoint} sent a longer event than a silo does: over {EventStreamReader.MaxBytes} bytes.",
+                $"{endpoint} sent a longer event than a silo does: over {LimitedEventStream.MaxBytes} bytes.",
                 e
             );
         }
@@ -96,93 +97,51 @@ internal static class EventFeed
     }
 }
 
-/// <summary>
-/// Reads server-sent events, as the HTML standard of the WHATWG describes them, and limits how long they can be.
-/// </summary>
-/// <remarks>.NET 11's <c>SseParser</c> limits neither an event's size nor the stream's silence.</remarks>
-/// <param name="stream">The response body, which the caller disposes of.</param>
+/// <summary>Gives <see cref="SseParser"/> the limits that it lacks, on the size of an event and on silence.</summary>
+/// <param name="body">The response body, which the caller disposes of.</param>
 /// <param name="time">Measures silence; null for the system's clock.</param>
-internal sealed class EventStreamReader(Stream stream, TimeProvider? time = null)
+internal sealed class LimitedEventStream(Stream body, TimeProvider? time = null) : Stream
 {
-    /// <summary>The size limit in bytes for one line, and for the data of one event.</summary>
     public const int MaxBytes = 1 << 20;
 
-    private byte[] _buffer = new byte[4096];
-    private int _start;
-    private int _end;
+    private int _bytesSinceEvent;
 
-    /// <summary>Reads the next event; null at the end of the stream.</summary>
-    /// <exception cref="InvalidDataException">The event is longer than <see cref="MaxBytes"/>.</exception>
-    /// <exception cref="IOException">The stream failed.</exception>
-    /// <exception cref="OperationCanceledException">
-    /// The token was cancelled, or the stream is silent, although a silo sends its throughput every second.
-    /// </exception>
-    public async ValueTask<(string Name, byte[] Data)?> ReadAsync(CancellationToken cancellationToken)
+    public override bool CanRead => true;
+    public override bool CanSeek => false;
+    public override bool CanWrite => false;
+    public override long Length => throw new NotSupportedException();
+    public override long Position
     {
-        var name = "message";
-        var data = new MemoryStream();
-        while (await ReadLineAsync(cancellationToken) is { } line)
-        {
-            if (line.Length == 0)
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    /// <exception cref="InvalidDataException">An event is longer than <see cref="MaxBytes"/>.</exception>
+    /// <exception cref="OperationCanceledException">The stream is silent, although a silo sends data every second.</exception>
+    public IAsyncEnumerable<SseItem<byte[]>> ReadEventsAsync(CancellationToken cancellationToken) =>
+        SseParser
+            .Create(this, (_, data) =>
             {
-                if (data.Length > 0)
-                    return (name, data.ToArray()[..^1]);
-                name = "message";
-                continue;
-            }
+                _bytesSinceEvent = 0;
+                return data.ToArray();
+            })
+            .EnumerateAsync(cancellationToken);
 
-            var colon = line.Span.IndexOf((byte)':');
-            var field = Encoding.UTF8.GetString(colon < 0 ? line.Span : line.Span[..colon]);
-            var value = colon < 0 ? default : line[(colon + 1)..];
-            if (value.Length > 0 && value.Span[0] == ' ')
-                value = value[1..];
-            if (field == "event")
-                name = Encoding.UTF8.GetString(value.Span);
-            if (field != "data")
-                continue;
-            if (data.Length + value.Length > MaxBytes)
-                throw new InvalidDataException("The event is too long.");
-            data.Write(value.Span);
-            data.WriteByte((byte)'\n');
-        }
-
-        return null;
-    }
-
-    /// <summary>
-    /// Reads the next line, without its line end. The result is valid until the next call. Null if the stream ends
-    /// before the line does.
-    /// </summary>
-    private async ValueTask<ReadOnlyMemory<byte>?> ReadLineAsync(CancellationToken cancellationToken)
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
-        while (true)
-        {
-            var length = _buffer.AsSpan(_start, _end - _start).IndexOf((byte)'\n');
-            if (length >= 0)
-            {
-                var line = _buffer.AsMemory(_start, length);
-                _start += length + 1;
-                return line.Length > 0 && line.Span[^1] == '\r' ? line[..^1] : line;
-            }
-
-            MakeRoom();
-            using var silence = new CancellationTokenSource(TimeLimits.Silence, time ?? TimeProvider.System);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(silence.Token, cancellationToken);
-            var read = await stream.ReadAsync(_buffer.AsMemory(_end), either.Token);
-            if (read == 0)
-                return null;
-            _end += read;
-        }
+        using var silence = new CancellationTokenSource(TimeLimits.Silence, time ?? TimeProvider.System);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(silence.Token, cancellationToken);
+        var read = await body.ReadAsync(buffer, either.Token);
+        return (_bytesSinceEvent += read) <= MaxBytes ? read : throw new InvalidDataException("The event is too long.");
     }
 
-    private void MakeRoom()
-    {
-        _buffer.AsSpan(_start, _end - _start).CopyTo(_buffer);
-        (_start, _end) = (0, _end - _start);
-        if (_end < _buffer.Length)
-            return;
-        if (_buffer.Length >= MaxBytes)
-            throw new InvalidDataException("The line is too long.");
-        Array.Resize(ref _buffer, _buffer.Length * 2);
-    }
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    public override void Flush() { }
 }

@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
@@ -12,20 +11,14 @@ internal sealed record FailedWorkPage(FailedWorkDocument[] Work, string? Next = 
     public const string Path = "/v1/failed-work";
     public const int Size = 32;
 
-    /// <summary>Reads the work of all pages, as the silo's operator.</summary>
-    public static async IAsyncEnumerable<FailedWorkDocument> FetchAsync(
-        Uri silo,
-        [EnumeratorCancellation] CancellationToken cancelled
-    )
-    {
-        for (var path = Path; path is not null; )
-        {
-            var page = await SiloHttp.GetAsync(silo, path, FailedWorkJson.Default.FailedWorkPage, cancelled);
-            foreach (var work in page.Work)
-                yield return work;
-            path = page.Next is null ? null : $"{Path}?after={Uri.EscapeDataString(page.Next)}";
-        }
-    }
+    public static IAsyncEnumerable<FailedWorkDocument> FetchAsync(Uri silo, CancellationToken cancelled) =>
+        PagedList.FetchAsync(
+            silo,
+            Path,
+            FailedWorkJson.Default.FailedWorkPage,
+            static page => (page.Work, page.Next),
+            cancelled
+        );
 }
 
 /// <summary>A one-way call or a stream item that has failed, or the gap of a subscription.</summary>

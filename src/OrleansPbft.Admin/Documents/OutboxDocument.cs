@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Client;
@@ -17,20 +16,14 @@ internal sealed record OutboxDocument(OutboxRequestDocument[] Requests, string? 
     /// <summary>A request is up to 96 KiB long as JSON, and the console reads documents of up to 4 MiB.</summary>
     public const int PageSize = 32;
 
-    /// <summary>Reads the requests of all pages, as the silo's operator.</summary>
-    public static async IAsyncEnumerable<OutboxRequestDocument> FetchAsync(
-        Uri silo,
-        [EnumeratorCancellation] CancellationToken cancelled
-    )
-    {
-        for (var path = Path; path is not null; )
-        {
-            var page = await SiloHttp.GetAsync(silo, path, OutboxJson.Default.OutboxDocument, cancelled);
-            foreach (var request in page.Requests)
-                yield return request;
-            path = page.Next is null ? null : $"{Path}?after={Uri.EscapeDataString(page.Next)}";
-        }
-    }
+    public static IAsyncEnumerable<OutboxRequestDocument> FetchAsync(Uri silo, CancellationToken cancelled) =>
+        PagedList.FetchAsync(
+            silo,
+            Path,
+            OutboxJson.Default.OutboxDocument,
+            static page => (page.Requests, page.Next),
+            cancelled
+        );
 }
 
 /// <summary>A request that waits in the outbox.</summary>
