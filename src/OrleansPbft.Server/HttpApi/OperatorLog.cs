@@ -1,6 +1,5 @@
 using System.Net;
 using Microsoft.AspNetCore.Http.Extensions;
-using OrleansPbft.Client;
 using OrleansPbft.Gateway;
 using OrleansPbft.Node;
 
@@ -177,6 +176,6 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     {
         foreach (var secret in access.Secrets)
             text = secret is "" ? text : text.Replace(secret, "***").Replace(Uri.EscapeDataString(secret), "***");
-        return TerminalText.EscapeLine(text); // an application's own logger may not escape it
+        return text;
     }
 }

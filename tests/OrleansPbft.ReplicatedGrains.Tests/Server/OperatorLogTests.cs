@@ -21,18 +21,21 @@ public sealed class OperatorLogTests : IDisposable
     private const string Wrong = "a-token-of-another-silo";
 
     private readonly ManualTime _time = new();
-    private readonly FakeLogger<OperatorLog> _log = new();
+    private readonly FakeLoggerProvider _log = new();
     private readonly ServiceProvider _services;
 
-    public OperatorLogTests() =>
-        _services = new ServiceCollection()
+    public OperatorLogTests()
+    {
+        var services = new ServiceCollection().AddLogging(logs => logs.AddProvider(_log));
+        Gateway.EscapingLogger.AddTo(services);
+        _services = services
             .AddOptions()
             .AddProblemDetails()
             .AddSingleton<TimeProvider>(_time)
-            .AddSingleton<ILogger<OperatorLog>>(_log)
             .AddSingleton(new HttpAccess($"ada {Ada}\r\n\n{Bob}") { ApplicationToken = Application })
             .AddSingleton<OperatorLog>()
             .BuildServiceProvider();
+    }
 
     public void Dispose() => _services.Dispose();
 
