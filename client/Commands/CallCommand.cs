@@ -1,6 +1,8 @@
 using System.CommandLine;
+using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -93,7 +95,7 @@ internal static class CallCommand
     {
         var grain = grains.FirstOrDefault(candidate => candidate.Name == name)
             ?? throw new UsageException(
-                $"There is no grain '{name}'.{Spelling.Question(name, grains.Select(static candidate => candidate.Name))} 'call' alone lists all."
+                $"There is no grain '{ErrorText.Abridge(name)}'.{Spelling.Question(name, grains.Select(static candidate => candidate.Name))} 'call' alone lists all."
             );
         if (method is null)
             throw new UsageException(
@@ -101,7 +103,7 @@ internal static class CallCommand
             );
         return grain.Methods.FirstOrDefault(candidate => candidate.Name == method)
             ?? throw new UsageException(
-                $"{name} has no method '{method}'.{Spelling.Question(method, grain.Methods.Select(static candidate => candidate.Name))} 'call' alone lists all."
+                $"{name} has no method '{ErrorText.Abridge(method)}'.{Spelling.Question(method, grain.Methods.Select(static candidate => candidate.Name))} 'call' alone lists all."
             );
     }
 
@@ -109,10 +111,12 @@ internal static class CallCommand
     /// Parses an argument as JSON. The argument is taken as a string if the parameter is a string, or if the argument
     /// is not valid JSON.
     /// </summary>
-    private static JsonElement Read(string word, string type)
+    internal static JsonElement Read(string word, string type)
     {
         if (type != "String")
         {
+            if (ServiceJson.IsTooDeep(Encoding.UTF8.GetBytes(word)))
+                throw new UsageException(ServiceJson.TooDeep);
             try
             {
                 return JsonElement.Parse(word);

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Http.Metadata;
 using Microsoft.AspNetCore.Routing.Patterns;
 using Microsoft.Net.Http.Headers;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.AspNetCore;
 
@@ -11,12 +12,14 @@ namespace OrleansPbft.AspNetCore;
 /// </summary>
 internal sealed record HttpInput(string Name, Type Type, string? Description = null, bool IsHeader = false);
 
-/// <summary>Answers 400 to a request with an input that its route would ignore, before anything is bound or run.</summary>
+/// <summary>Refuses a request with an input that its route would ignore or misread, before anything is bound or run.</summary>
 /// <remarks>A route's inputs come from the same metadata as its OpenAPI operation.</remarks>
 internal sealed class InputGuard
 {
     public const string IdHeader = "Idempotency-Key";
     public const string UserHeader = "Pbft-User";
+
+    private const string NotUtf8 = "The body must be UTF-8, without a Content-Encoding. Name no charset, or utf-8.";
 
     /// <summary>The headers that change what a request means, each with the result of ignoring it.</summary>
     private static readonly (string Name, string Risk)[] Headers =
@@ -60,11 +63,15 @@ internal sealed class InputGuard
         {
             var (guard, next) = (new InputGuard((RouteEndpointBuilder)route), route.RequestDelegate!);
             route.RequestDelegate = http =>
-                guard.FindProblem(http.Request) is { } problem
-                    ? RelayApi.Problem(StatusCodes.Status400BadRequest, "malformed", problem).ExecuteAsync(http)
-                    : next(http);
+                guard.FindProblem(http.Request) is { } problem ? Refuse(http, StatusCodes.Status400BadRequest, problem)
+                : guard._takesBody && !TryNormalizeBody(http.Request)
+                    ? Refuse(http, StatusCodes.Status415UnsupportedMediaType, NotUtf8)
+                : next(http);
         });
         return routes;
+
+        static Task Refuse(HttpContext http, int status, string detail) =>
+            RelayApi.Problem(status, "malformed", detail).ExecuteAsync(http);
     }
 
     /// <summary>Returns null unless ASP.NET Core binds the handler's parameter from the query.</summary>
@@ -77,12 +84,29 @@ internal sealed class InputGuard
             : null;
     }
 
+    /// <summary>
+    /// Returns false for a body that is compressed, or JSON in another charset than UTF-8. ASP.NET Core would replace
+    /// the bytes that such a charset lacks, and it throws if the name of any charset is in quotes.
+    /// </summary>
+    private static bool TryNormalizeBody(HttpRequest request)
+    {
+        if (request.Headers.ContentEncoding.Except(["identity"], StringComparer.OrdinalIgnoreCase).Any())
+            return false;
+        var type = request.HasJsonContentType() ? request.GetTypedHeaders().ContentType : null;
+        if (type is not { Charset.HasValue: true })
+            return true;
+        request.ContentType = type.MediaType.Value;
+        return HeaderUtilities.UnescapeAsQuotedString(type.Charset).Equals("utf-8", StringComparison.OrdinalIgnoreCase);
+    }
+
     private string? FindProblem(HttpRequest request)
     {
+        if (request.QueryString.Value is [_, ..] query && PercentEncoding.Decode(query) is null)
+            return $"The query {PercentEncoding.Rule}";
         foreach (var (name, values) in request.Query)
         {
             if (Find(name, isHeader: false) is not { } input)
-                return $"This path has no parameter '{name}'. It has: {ListParameters()}.";
+                return $"This path has no parameter '{ErrorText.Abridge(name)}'. It has: {ListParameters()}.";
             if (values.Count > 1 && !input.Type.IsArray)
                 return $"The parameter '{input.Name}' occurs {values.Count} times. Send it once.";
         }

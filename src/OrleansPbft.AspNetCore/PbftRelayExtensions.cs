@@ -35,10 +35,10 @@ public static class PbftRelayExtensions
             && !registered.IsService(typeof(IPbftClient))
         )
             throw new InvalidOperationException("The relay needs a client. Call AddPbftClient on the host's services.");
-        return InputGuard.AddTo(RelayApi.Map(endpoints, pattern, () =>
-                // The class comes first, because a host may register the interface for each signed-in user.
-                services.GetService<ICallRelay>()
-                ?? new CallRelay(services.GetService<PbftClient>() ?? services.GetRequiredService<IPbftClient>())));
+        return RelayApi.MapAlone(endpoints, pattern, () =>
+            // The class comes first, because a host may register the interface for each signed-in user.
+            services.GetService<ICallRelay>()
+            ?? new CallRelay(services.GetService<PbftClient>() ?? services.GetRequiredService<IPbftClient>()));
     }
 
     /// <summary>Serves the given relay. A host needs one for each domain or cluster whose users it serves.</summary>
@@ -55,6 +55,6 @@ public static class PbftRelayExtensions
     {
         ArgumentNullException.ThrowIfNull(endpoints);
         ArgumentNullException.ThrowIfNull(relay);
-        return InputGuard.AddTo(RelayApi.Map(endpoints, pattern, () => relay));
+        return RelayApi.MapAlone(endpoints, pattern, () => relay);
     }
 }

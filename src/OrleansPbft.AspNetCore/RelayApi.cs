@@ -13,6 +13,28 @@ internal sealed record RelayDocument(
 /// <summary>Serves an <see cref="ICallRelay"/>. It needs no middleware, because it also runs in applications' servers.</summary>
 internal static class RelayApi
 {
+    public const string WrongMediaType =
+        $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
+
+    /// <summary>Maps a relay into an application's server, whose routing would answer 405 and 415 without a body.</summary>
+    /// <inheritdoc cref="Map"/>
+    public static RouteGroupBuilder MapAlone(IEndpointRouteBuilder endpoints, string pattern, Func<ICallRelay> create)
+    {
+        var all = endpoints.MapGroup(pattern);
+        all.Map("", RefuseAsync).WithOrder(int.MaxValue).ExcludeFromDescription();
+        InputGuard.AddTo(Map(all, "", create));
+        return all;
+
+        static Task RefuseAsync(HttpContext http)
+        {
+            http.Response.Headers.Allow = "GET, POST";
+            var problem = HttpMethods.IsPost(http.Request.Method)
+                ? Problem(StatusCodes.Status415UnsupportedMediaType, "malformed", WrongMediaType)
+                : Problem(StatusCodes.Status405MethodNotAllowed, "malformed", "A relay allows only GET and POST.");
+            return problem.ExecuteAsync(http);
+        }
+    }
+
     /// <param name="create">Is called at the first request, when the host has its connection.</param>
     public static RouteGroupBuilder Map(IEndpointRouteBuilder endpoints, string pattern, Func<ICallRelay> create)
     {
@@ -21,9 +43,22 @@ internal static class RelayApi
         routes.AddEndpointFilter(
             async (invocation, next) =>
             {
+                // A filter also runs if a parameter could not be bound, after which ASP.NET Core would send no body.
+                if (invocation.HttpContext.Response.StatusCode == StatusCodes.Status400BadRequest)
+                    return Problem(StatusCodes.Status400BadRequest, "malformed", "epoch must be a whole number.");
                 try
                 {
                     return await next(invocation);
+                }
+                catch (PbftException failure)
+                {
+                    var status = (failure as PbftRefusedException)?.StatusCode;
+                    return Problem(status ?? StatusCodes.Status503ServiceUnavailable, failure.Code, failure.Message);
+                }
+                catch (BadHttpRequestException unread)
+                {
+                    var isTooLarge = unread.StatusCode == StatusCodes.Status413PayloadTooLarge;
+                    return Problem(unread.StatusCode, isTooLarge ? "too-large" : "malformed", unread.Message);
                 }
                 catch (NotSupportedException noLedger) when (!relay.IsValueCreated)
                 {
@@ -78,17 +113,6 @@ internal static class RelayApi
                 "too-large",
                 $"A signed call may be at most {SignedCall.MaxBytes} bytes long."
             );
-        try
-        {
-            return TypedResults.Text(await relay.SendAsync(token, epoch, cancelled), "text/plain; charset=utf-8");
-        }
-        catch (PbftException failure)
-        {
-            return Problem(
-                (failure as PbftRefusedException)?.StatusCode ?? StatusCodes.Status503ServiceUnavailable,
-                failure.Code,
-                failure.Message
-            );
-        }
+        return TypedResults.Text(await relay.SendAsync(token, epoch, cancelled), "text/plain; charset=utf-8");
     }
 }

@@ -13,6 +13,12 @@ internal static class ServiceJson
 {
     public const int MaxDepth = 32;
 
+    /// <summary>The call and its <c>args</c> take two levels.</summary>
+    public const int MaxArgumentDepth = MaxDepth - 2;
+
+    public static string TooDeep { get; } =
+        $"The JSON nests too deeply. An argument may have {MaxArgumentDepth} levels of objects and arrays.";
+
     /// <summary>The options for operations, results and the records of the built-in services.</summary>
     public static JsonSerializerOptions Options { get; } = CreateOptions();
 
@@ -39,6 +45,29 @@ internal static class ServiceJson
         catch (Exception problem) when (problem is JsonException or NotSupportedException)
         {
             throw Malformed();
+        }
+    }
+
+    /// <summary>True if JSON exceeds a number of levels before it has any other fault.</summary>
+    public static bool IsTooDeep(ReadOnlySpan<byte> json, int maxDepth = MaxArgumentDepth)
+    {
+        var reader = new Utf8JsonReader(json, new() { MaxDepth = maxDepth + 1 });
+        try
+        {
+            while (reader.Read())
+            {
+                if (
+                    reader.CurrentDepth == maxDepth
+                    && reader.TokenType is JsonTokenType.StartObject or JsonTokenType.StartArray
+                )
+                    return true;
+            }
+
+            return false;
+        }
+        catch (JsonException)
+        {
+            return false;
         }
     }
 

@@ -37,7 +37,7 @@ internal static class FailedWorkApi
 
     private static Ok<FailedWorkPage> List(SiloServices silo, string? after)
     {
-        var position = after is null ? default : Parse(after);
+        var position = after is null or "" ? default : Parse(after);
         var page = silo.Nodes.TryInspect(
             (ReplicatedGrainService grains) =>
                 new FailedWorkStore(grains.Values).After(position).Take(FailedWorkPage.Size).ToArray()

@@ -86,13 +86,20 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
     internal static Exception Translate(OperationRejectedException refusal)
     {
         var (message, details) = GrainClient.SplitDetails(refusal.Message);
-        return
-            details is not null
-            && GrainClient.ToException(ExecutionStatus.Rejected, message, details)
-                is (PbftIndexNotReadyException or PbftMigrationPendingException)
-                    and var notReady
-            ? notReady
-            : new BadHttpRequestException(message, refusal);
+        try
+        {
+            return
+                details is not null
+                && GrainClient.ToException(ExecutionStatus.Rejected, message, details)
+                    is (PbftIndexNotReadyException or PbftMigrationPendingException)
+                        and var notReady
+                ? notReady
+                : new BadHttpRequestException(message, refusal);
+        }
+        catch (JsonException) // the separator is a character of the input that the message quotes
+        {
+            return new BadHttpRequestException(refusal.Message, refusal);
+        }
     }
 
     private static GrainUser Parse(string text)

@@ -6,6 +6,7 @@ using Microsoft.Net.Http.Headers;
 using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -155,9 +156,9 @@ internal static class GrainsApi
         string? after
     )
     {
-        after = http.Request.Headers["Last-Event-ID"].FirstOrDefault() ?? after;
+        after = http.Request.Headers["Last-Event-ID"] is [{ Length: > 0 } last, ..] ? last : after;
         EventPosition? position =
-            after is null ? null
+            after is null or "" ? null
             : EventPosition.TryParse(after, out var parsed) ? parsed
             : throw new BadHttpRequestException("after must be the position of an event, such as 128.3.0.");
         var client = new GrainClient(caller.Client);
@@ -200,7 +201,8 @@ internal static class GrainsApi
                     EventId = $"{after = published.Position}",
                 };
             // The listener resumes from the last id that it got. A quiet grain's position can change without an event.
-            if (isFirst || page.Position != after)
+            // An empty page follows each long poll that has timed out, and so is the stream's heartbeat.
+            if (isFirst || page.Events.Count == 0 || page.Position != after)
                 yield return new($"{page.Position}", "position") { EventId = $"{after = page.Position}" };
         }
     }
@@ -275,9 +277,8 @@ internal static class GrainsApi
             throw new BadHttpRequestException(
                 $"{call.Grain}.{call.Call} takes an observer, which HTTP cannot offer. Read the grain's events instead."
             );
-        var bytes = (call with { User = caller.User }).Encode().Length;
-        if (OrderingProblems.FindTooLarge(bytes, silo.Cluster) is { } tooLarge)
-            return tooLarge;
+        if (call.Args.Any(static argument => ServiceJson.IsTooDeep(argument.Json.Span)))
+            throw new BadHttpRequestException(ServiceJson.TooDeep);
         // Get the client only after the grain was found, because creating the client requires a cluster with replicated
         // grains.
         GrainAnswer answer;

@@ -75,8 +75,7 @@ internal static class GrainsHttpApi
             context.ProblemDetails.Status == StatusCodes.Status415UnsupportedMediaType
             && context.HttpContext.Request.Path.StartsWithSegments(RelayPath, StringComparison.OrdinalIgnoreCase)
         )
-            context.ProblemDetails.Detail =
-                $"The body must be the token of a signed call. Send it with Content-Type: {SignedCall.MediaType}.";
+            context.ProblemDetails.Detail = RelayApi.WrongMediaType;
     }
 
     /// <inheritdoc cref="ApiSchemas.Complete"/>

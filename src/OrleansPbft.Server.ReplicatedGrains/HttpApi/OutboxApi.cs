@@ -24,7 +24,7 @@ internal static class OutboxApi
     private static Ok<OutboxDocument> List(SiloServices silo, string? after)
     {
         EventPosition position = default;
-        if (after is not null && !EventPosition.TryParse(after, out position))
+        if (after is { Length: > 0 } && !EventPosition.TryParse(after, out position))
             throw new BadHttpRequestException("after must be the 'next' of the previous page.");
         return TypedResults.Ok(
             silo.Outbox.List(position) ?? throw new BadHttpRequestException("This silo runs no replica now.")

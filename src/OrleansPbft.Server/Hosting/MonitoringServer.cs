@@ -3,6 +3,7 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Options;
 using OpenTelemetry.Metrics;
 using OrleansPbft.Admin;
+using OrleansPbft.AspNetCore;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
@@ -18,6 +19,7 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
     public const string MetricsPath = "/metrics";
 
     private const int MaxConnections = 256;
+    private const string Paths = $"This port serves only {MetricsPath}, {HttpApi.LivePath} and {HttpApi.ReadyPath}.";
 
     private readonly WebApplication? _server;
 
@@ -46,6 +48,9 @@ internal sealed class MonitoringServer : IHostedService, IAsyncDisposable, IDisp
             .WithMetrics(static metrics => Export(metrics.AddMeter(PbftTelemetry.Name).AddRuntimeInstrumentation()));
         HttpSampling.AddTo(builder.Services, isStranger: static _ => true);
         _server = builder.Build();
+        _server.UseStatusCodePages(static page =>
+            RelayApi.Problem(page.HttpContext.Response.StatusCode, "not-found", Paths).ExecuteAsync(page.HttpContext)
+        );
         _server.MapHealthApi();
         _server.MapPrometheusScrapingEndpoint(MetricsPath);
     }

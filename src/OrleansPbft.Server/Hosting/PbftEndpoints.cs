@@ -81,7 +81,6 @@ public static class PbftEndpoints
                     Hosts = settings.Http.HostNames,
                 }
             );
-        builder.Services.AddSingleton<IHttpContextFactory, HostDecodingContextFactory>();
         HttpSampling.AddTo(builder.Services, static context =>
             Caller.Of(context) is { IsOperator: false, IsApplication: false }
         );

@@ -44,6 +44,8 @@ internal static class EventsApi
             return off;
         if (limit is < 1 or > ProtocolHistory.EventsKept)
             throw new BadHttpRequestException($"limit ({limit}) must be 1 to {ProtocolHistory.EventsKept}.");
+        if (after < 0)
+            throw new BadHttpRequestException("after must be 0, or the number of an event.");
         if (!IsStreamWanted(context.Request))
         {
             var items = after is { } known ? history.EventsAfter(known, limit) : history.NewestEvents(limit);

@@ -19,13 +19,19 @@ internal static class HttpApi
     public const string ReadyPath = "/health/ready";
 
     /// <summary>
+    /// A character takes up to nine bytes in a URL, so a key takes up to 9 KiB. The longest query has a grain's key,
+    /// three bounds of a collection's key, and a cursor.
+    /// </summary>
+    public const int MaxRequestLineBytes = 48 << 10;
+
+    /// <summary>
     /// The longest refused body that the server still reads to its end. A longer one closes the connection.
     /// </summary>
     private const long MaxDiscardedBytes = 16 << 20;
 
     /// <summary>
     /// How many bytes the server reads ahead on a connection. Unauthenticated callers can fill this buffer on every
-    /// connection, so it is small, but the longest header must fit.
+    /// connection, so it is small, but the longest request line or header must fit.
     /// </summary>
     private const int MaxReadAheadBytes = 64 << 10;
 
@@ -56,7 +62,7 @@ internal static class HttpApi
         // Throw on a malformed request, so that the exception handler can put the reason into the response.
         services.Configure<RouteHandlerOptions>(static routes => routes.ThrowOnBadRequest = true);
         services.AddProblemDetails(static problems => problems.CustomizeProblemDetails = ProblemMapper.Complete);
-        services.AddExceptionHandler<ProblemMapper>();
+        services.AddExceptionHandler<ProblemMapper>().AddSingleton<IProblemDetailsWriter, ProblemMapper>();
         // Generators of clients, such as NSwag and openapi-typescript, do not promise to read the default version 3.2.
         services.Configure<OpenApiOptions>("v1", static openApi =>
             openApi.OpenApiVersion = OpenApiSpecVersion.OpenApi3_1
@@ -90,7 +96,7 @@ internal static class HttpApi
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
-        app.MapOpenApi("/openapi/{documentName}.json").AllowApplication();
+        app.MapOpenApi("/openapi/{documentName:regex(^v1$)}.json").AllowApplication(); // others get our 404
         app.MapHealthApi();
         var api = InputGuard.AddTo(app.MapGroup("")).WithMetadata(new BodyLimit(silo.Epochs));
         api.MapClusterApi(silo.Links);
@@ -121,9 +127,11 @@ internal static class HttpApi
                 kestrel.ConfigureEndpointDefaults(endpoint => endpoint.UsePbftPlaces(maxConnections));
             }
 
+            kestrel.Limits.MaxRequestLineSize = MaxRequestLineBytes;
             kestrel.Limits.RequestHeadersTimeout = HeadersTimeout;
             kestrel.Limits.KeepAliveTimeout = http.KeepAliveTimeout;
         });
+        builder.Services.AddSingleton<IHttpContextFactory, HostDecodingContextFactory>();
         builder.Services.Configure<SocketTransportOptions>(static sockets =>
             sockets.MaxReadBufferSize = MaxReadAheadBytes
         );

@@ -1,7 +1,5 @@
-using System.Text;
-using System.Text.Unicode;
-using System.Web;
 using Microsoft.AspNetCore.Http.Features;
+using OrleansPbft.AspNetCore;
 
 namespace OrleansPbft.Server;
 
@@ -37,39 +35,14 @@ internal static class KeyInPath
             throw new BadHttpRequestException(
                 "The path has a segment '.' or '..'. For a key of that name use the console or KeyValueClient."
             );
-        var encoded = target[(start + Prefix.Length)..].Split('/', '?', '#')[0];
-
-        // The decoder below would keep a malformed escape as it is, and would turn '+' into a space.
-        var escapes = encoded.Split('%').Skip(1);
-        if (!escapes.All(static rest => rest.Length >= 2 && rest[..2].All(char.IsAsciiHexDigit)))
-        {
-            throw new BadHttpRequestException(
-                "The key contains a '%' that is not followed by two hexadecimal digits. Write a percent sign as %25."
-            );
-        }
-
-        var key = HttpUtility.UrlDecodeToBytes(encoded.Replace("+", "%2B", StringComparison.Ordinal));
-        return Utf8.IsValid(key)
-            ? Encoding.UTF8.GetString(key)
-            : throw new BadHttpRequestException("The key is not UTF-8.");
+        return PercentEncoding.Decode(target[(start + Prefix.Length)..].Split('/', '?', '#')[0])
+            ?? throw new BadHttpRequestException($"The key {PercentEncoding.Rule}");
     }
 
     /// <summary>
     /// True if the path has a segment <c>.</c> or <c>..</c>. A proxy in front of the silo could take that for another
     /// path.
     /// </summary>
-    private static bool HasDotSegments(string target)
-    {
-        var path = target.AsSpan();
-        var end = path.IndexOfAny('?', '#');
-        if (end >= 0)
-            path = path[..end];
-        foreach (var range in path.Split('/'))
-        {
-            if (path[range].ToString().Replace("%2e", ".", StringComparison.OrdinalIgnoreCase) is "." or "..")
-                return true;
-        }
-
-        return false;
-    }
+    private static bool HasDotSegments(string target) =>
+        target.Split('?', '#')[0].Split('/').Any(static segment => PercentEncoding.Decode(segment) is "." or "..");
 }

@@ -82,10 +82,7 @@ internal static class KeyValueApi
         }
 
         RequireVersion(request.IfVersion);
-        var operation = KeyValueOperation.Put(key, value, request.IfVersion);
-        if (OrderingProblems.FindTooLarge(operation.Length, silo.Cluster) is { } tooLarge)
-            return tooLarge;
-        var answer = await AskAsync(context, silo, operation, cancelled);
+        var answer = await AskAsync(context, silo, KeyValueOperation.Put(key, value, request.IfVersion), cancelled);
         return answer.Result.Status == KeyValueStatus.Written
             ? TypedResults.Ok(new EntryWritten { Key = key, Version = answer.Result.Version }.With(answer))
             : Refuse(key, answer);

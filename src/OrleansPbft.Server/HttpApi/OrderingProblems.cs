@@ -1,6 +1,3 @@
-using OrleansPbft.Core;
-using OrleansPbft.Node;
-
 namespace OrleansPbft.Server;
 
 /// <summary>The HTTP errors of all endpoints that submit an operation for the replicas to order and execute.</summary>
@@ -14,17 +11,4 @@ internal static class OrderingProblems
             .ProducesProblem(StatusCodes.Status422UnprocessableEntity)
             .ProducesProblem(StatusCodes.Status429TooManyRequests)
             .ProducesProblem(StatusCodes.Status503ServiceUnavailable);
-
-    /// <summary>Makes the answer for an operation that is too large for a request; null if it fits.</summary>
-    public static IResult? FindTooLarge(int operationBytes, EpochContext cluster)
-    {
-        var bytes = MessageEncoding.RequestEnvelopeBytes(1, operationBytes);
-        return bytes <= cluster.Options.MaxRequestBytes
-            ? null
-            : ProblemMapper.Answer(
-                StatusCodes.Status413PayloadTooLarge,
-                "too-large",
-                $"The operation makes a request of {bytes} bytes, but this cluster allows {cluster.Options.MaxRequestBytes} (MaxRequestBytes)."
-            );
-    }
 }

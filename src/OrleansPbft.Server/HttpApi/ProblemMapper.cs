@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Diagnostics;
 using Microsoft.AspNetCore.Mvc;
 using OrleansPbft.AspNetCore;
 using OrleansPbft.Core;
+using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
@@ -14,8 +15,17 @@ namespace OrleansPbft.Server;
 /// The property <c>code</c> is machine-readable. <c>mayHaveExecuted</c> is true if the operation may have executed in
 /// spite of the error.
 /// </remarks>
-internal sealed class ProblemMapper : IExceptionHandler
+internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
 {
+    /// <summary>Limits the silo's own messages. The replicas limit theirs, and those of grains.</summary>
+    private const int MaxDetailChars = 600;
+
+    /// <summary>ASP.NET Core's writer comes first, but declines a caller that does not accept JSON.</summary>
+    bool IProblemDetailsWriter.CanWrite(ProblemDetailsContext context) => true;
+
+    ValueTask IProblemDetailsWriter.WriteAsync(ProblemDetailsContext context) =>
+        context.HttpContext.RequestServices.GetServices<IProblemDetailsWriter>().First().WriteAsync(context);
+
     public async ValueTask<bool> TryHandleAsync(
         HttpContext context,
         Exception exception,
@@ -24,11 +34,17 @@ internal sealed class ProblemMapper : IExceptionHandler
     {
         switch (exception)
         {
-            case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }:
+            case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }
+            or ArgumentException { ParamName: "operations" }: // the client refuses to send it
                 await WriteAsync(context, StatusCodes.Status413PayloadTooLarge, "too-large", TooLarge);
                 return true;
             case BadHttpRequestException malformed:
-                await WriteAsync(context, malformed.StatusCode, "malformed", DescribeMalformed(malformed));
+                await WriteAsync(
+                    context,
+                    malformed.StatusCode,
+                    "malformed",
+                    ErrorText.Abridge(DescribeMalformed(malformed), MaxDetailChars)
+                );
                 return true;
             case PbftException failure:
                 if (AsBusy(failure) is { } busy)
@@ -81,7 +97,7 @@ internal sealed class ProblemMapper : IExceptionHandler
         context.Response.StatusCode = status;
         await context
             .RequestServices.GetRequiredService<IProblemDetailsService>()
-            .TryWriteAsync(new() { HttpContext = context, ProblemDetails = problem });
+            .WriteAsync(new() { HttpContext = context, ProblemDetails = problem });
     }
 
     public static IResult Answer(
@@ -91,7 +107,7 @@ internal sealed class ProblemMapper : IExceptionHandler
         params ReadOnlySpan<KeyValuePair<string, object?>> more
     )
     {
-        var problem = Describe(status, code, detail, mayHaveExecuted: null);
+        var problem = Describe(status, code, ErrorText.Abridge(detail, MaxDetailChars), mayHaveExecuted: null);
         foreach (var (name, value) in more)
             problem.Extensions[name] = value;
         return TypedResults.Problem(problem);
@@ -137,7 +153,7 @@ internal sealed class ProblemMapper : IExceptionHandler
                 "failure",
                 "The silo failed, and its log says why. It is unknown whether an operation was executed."
             ),
-            _ => ("failure", null),
+            _ => (problem.Status == StatusCodes.Status400BadRequest ? "malformed" : "failure", null),
         };
         problem.Detail ??= detail;
         problem.Extensions.TryAdd("code", code);
@@ -151,8 +167,8 @@ internal sealed class ProblemMapper : IExceptionHandler
             problem.Extensions[ordered.Receipt is null ? "receiptProblem" : "receipt"] = text;
     }
 
-    /// <summary>The error for a body that is too large.</summary>
-    public const string TooLarge = "The body is larger than this cluster's MaxRequestBytes allows.";
+    /// <summary>The error for a body or an operation that is too large.</summary>
+    public const string TooLarge = "The request is larger than this cluster's MaxRequestBytes allows.";
 
     // The framework's message names the parameter. The JSON reader's message says where in the body the problem is, but
     // also names .NET types, which mean nothing to the caller.
@@ -160,6 +176,8 @@ internal sealed class ProblemMapper : IExceptionHandler
     {
         if (malformed.InnerException is not JsonException json)
             return malformed.Message;
+        if (json.Message.StartsWith("The maximum configured depth", StringComparison.Ordinal))
+            return ServiceJson.TooDeep;
         var place = json.Path is null
             ? ""
             : $" at {json.Path}, line {json.LineNumber + 1}, byte {json.BytePositionInLine}";

@@ -143,6 +143,49 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
         Assert.Equal("token 7", await relay.SendAsync("token", 7, Cancelled));
     }
 
+    [Theory]
+    [InlineData("POST", "?epoch=x", SignedCall.MediaType, 400)]
+    [InlineData("POST", "?epoch=%FF", SignedCall.MediaType, 400)]
+    [InlineData("POST", "", "text/plain", 415)]
+    [InlineData("PUT", "", SignedCall.MediaType, 405)]
+    public async Task A_web_servers_relay_answers_each_faulty_request_with_a_problem_document(
+        string method,
+        string query,
+        string mediaType,
+        int status
+    )
+    {
+        await using var app = CreateWebServer(static _ => { });
+        app.MapPbftRelay("/relay", new EchoRelay());
+        await app.StartAsync(Cancelled);
+        using var http = new HttpClient { Timeout = SafetyNet.Limit };
+        using var request = new HttpRequestMessage(new(method), $"{app.Urls.Single()}/relay{query}");
+        request.Content = new StringContent("token", encoding: null, mediaType);
+        request.Headers.Accept.Add(new("text/plain"));
+
+        using var response = await http.SendAsync(request, Cancelled);
+
+        Assert.Equal(status, (int)response.StatusCode);
+        Assert.Contains("\"code\":\"malformed\"", await response.Content.ReadAsStringAsync(Cancelled));
+    }
+
+    [Fact]
+    public async Task A_relay_with_CORS_answers_a_browsers_preflight()
+    {
+        await using var app = CreateWebServer(static services => services.AddCors());
+        app.UseCors();
+        app.MapPbftRelay("/relay", new EchoRelay()).RequireCors(static cors => cors.AllowAnyOrigin().AllowAnyHeader());
+        await app.StartAsync(Cancelled);
+        using var http = new HttpClient { Timeout = SafetyNet.Limit };
+        using var request = new HttpRequestMessage(HttpMethod.Options, $"{app.Urls.Single()}/relay");
+        request.Headers.Add("Origin", "https://shop.example");
+        request.Headers.Add("Access-Control-Request-Method", "POST");
+
+        using var response = await http.SendAsync(request, Cancelled);
+
+        Assert.Equal(204, (int)response.StatusCode);
+    }
+
     private sealed class EchoRelay : ICallRelay
     {
         public Task<ClientId> GetIdAsync(CancellationToken cancellationToken) => Task.FromResult(default(ClientId));

@@ -54,6 +54,8 @@ public sealed class MonitoringTests : IAsyncDisposable
         _http.DefaultRequestHeaders.Host = new Uri(ours.Urls.Single()).Authority;
         foreach (var path in (string[])["/", "/v1/kv/secret", "/v1/status", "/v1/cluster", "/pbft/v1/client"])
             Assert.Equal(HttpStatusCode.NotFound, await StatusAsync(path));
+        using var missing = await _http.GetAsync("/other", Cancelled);
+        Assert.Contains("\"code\":\"not-found\"", await missing.Content.ReadAsStringAsync(Cancelled));
         _http.DefaultRequestHeaders.Host = _http.BaseAddress!.Authority;
         Assert.Equal(HttpStatusCode.NotFound, await StatusAsync($"{ours.Urls.Single()}/metrics"));
     }

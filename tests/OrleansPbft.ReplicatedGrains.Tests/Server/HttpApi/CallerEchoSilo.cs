@@ -75,10 +75,16 @@ public sealed class CallerEchoSilo : IAsyncLifetime
         var parts = line.Split(' ', 3);
         using var request = new HttpRequestMessage(new(parts[0]), parts[1]);
         request.Headers.Authorization = new("Bearer", token);
-        foreach (var (name, value) in headers)
-            Assert.True(request.Headers.TryAddWithoutValidation(name, value));
         if (parts is [_, _, var body])
             request.Content = new StringContent(body, Encoding.UTF8, "application/json");
+        foreach (var (name, value) in headers)
+        {
+            if (request.Headers.TryAddWithoutValidation(name, value))
+                continue;
+            request.Content!.Headers.Remove(name);
+            Assert.True(request.Content.Headers.TryAddWithoutValidation(name, value));
+        }
+
         return await _http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Cancelled);
     }
 
