@@ -45,7 +45,7 @@ internal static class BuiltInErrorTexts
         owners-pending: The owners of the grains of {0} are being computed, so it is not known yet who may read this entry. Try again later.
 
         operation-null: The operation is null.
-        json-malformed: The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, and $type comes first.
+        json-malformed: The operation is not valid JSON for this service. Names are in camel case, none may be missing or unknown, $type comes first, and an argument nests at most 30 levels deep.
         sender-not-permanent: Only the clients in the cluster file may change the list.
         list-command-not-read-only: Only listing is a query.
         client-id-malformed: A client's id has 32 hexadecimal digits, in lower case.
