@@ -96,7 +96,12 @@ internal static class HttpApi
         app.UseStatusCodePages();
         app.Use(RefuseTooLargeAsync);
         app.Use(app.Services.GetRequiredService<OperationLimiter>().ServeAsync);
-        app.MapOpenApi("/openapi/{documentName:regex(^v1$)}.json").AllowApplication(); // others get our 404
+        app.MapOpenApi("/openapi/{documentName}.json")
+            .AllowApplication()
+            .AddEndpointFilter(
+                static (call, next) => // ASP.NET Core would refuse another name in plain text
+                    call.HttpContext.Request.Path == OpenApiPath ? next(call) : new(TypedResults.NotFound())
+            );
         app.MapHealthApi();
         var api = InputGuard.AddTo(app.MapGroup("")).WithMetadata(new BodyLimit(silo.Epochs));
         api.MapClusterApi(silo.Links);

@@ -170,7 +170,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
 
         Assert.Equal(
             [
-                "GET /openapi/{documentName:regex(^v1$)}.json",
+                "GET /openapi/{documentName}.json",
                 "GET /v1/grains",
                 "GET /v1/grains/caller",
                 "GET /v1/grains/{grain}/entries",
