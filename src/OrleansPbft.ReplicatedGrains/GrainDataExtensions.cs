@@ -143,7 +143,7 @@ public static class GrainDataExtensions
         CancellationToken cancellationToken = default
     )
         where TGrain : IReplicatedGrain =>
-        ReadAsync<JsonElement?>(client, GrainCall.GetState(NameOf<TGrain>(), key.Text), cancellationToken);
+        AskAsync(client, grains => grains.GetStateAsync(NameOf<TGrain>(), key.Text, cancellationToken));
 
     /// <summary>Reads a page of a grain's durable collection. The class must allow <see cref="GrainData.State"/>.</summary>
     /// <typeparam name="TGrain">The grain's interface.</typeparam>

@@ -27,12 +27,14 @@ internal sealed class LedgerReaders(
         var isOwn = recorded.Client == reader;
         GrainCall call;
         (string Type, string? Key) subject;
+        string[] keys;
         try
         {
             var signed = SignedCall.TryParse(recorded.Operation.Span);
             isOwn |= signed?.Signer == reader;
             call = signed?.Call ?? GrainCall.Decode(recorded.Operation.Span);
             subject = SubjectOf(call);
+            keys = subject.Key is { } one ? [one] : KeysInPage(call, recorded.Result, isSigned: signed is not null);
         }
         catch (Exception malformed)
             when (malformed is OperationRejectedException or JsonException or InvalidOperationException)
@@ -45,12 +47,34 @@ internal sealed class LedgerReaders(
         var (type, key) = subject;
         if (
             new RemovalTimes(state).Find(type)?.IsAfter(recorded.Time.Microseconds, recorded.Sequence.Value) == true
-            || (key is not null && position < FindErasure(new(type, key)))
+            || Array.Exists(keys, shown => position < FindErasure(new(type, shown)))
+            || (format > 1 && IsOfFeed(call))
         )
             return false;
         return isOwn
             || call is { Grain: "", Call: nameof(GrainCall.Remind) }
             || (classes.Find(call.Grain) is { } grain && Allows(grain, key, reader, position));
+    }
+
+    /// <summary>An ordered read of a projection has the values of many grains, and nobody needs its receipt.</summary>
+    private static bool IsOfFeed(GrainCall call) =>
+        call
+            is {
+                Grain: "",
+                Call: nameof(GrainCall.ReadChanges) or nameof(GrainCall.ScanValues) or nameof(GrainCall.ReadValue)
+            };
+
+    private static bool IsPageOfStates(GrainCall call) =>
+        call is { Grain: "", Call: nameof(GrainCall.ListStates) or nameof(GrainCall.FindStates), Args: [_, ..] };
+
+    /// <summary>Lists the grains whose states a read has returned; none for other calls.</summary>
+    private static string[] KeysInPage(GrainCall call, OperationResult result, bool isSigned)
+    {
+        if (!IsPageOfStates(call) || result.Status != ExecutionStatus.Done)
+            return [];
+        return (isSigned ? SignedOutcome.Read(result.Data).Result : result) is { Status: ExecutionStatus.Done } page
+            ? [.. ServiceJson.Decode<StatePage>(page.Data.Span).Grains.Select(static grain => grain.Key)]
+            : [];
     }
 
     /// <summary>Finds the grain whose data a call has. The key is null for a read of several grains, or of an unknown type.</summary>
@@ -61,11 +85,13 @@ internal sealed class LedgerReaders(
             { Grain: not "" } => (call.Grain, call.Key),
             {
                 Call: nameof(GrainCall.GetState)
+                    or nameof(GrainCall.ReadState)
                     or nameof(GrainCall.ReadEntries)
                     or nameof(GrainCall.ReadHistory)
                     or nameof(GrainCall.ReadEvents),
                 Args: [var first, var second, ..]
             } => (ServiceJson.Decode<string?>(first.Json.Span) ?? "", ServiceJson.Decode<string?>(second.Json.Span)),
+            _ when IsPageOfStates(call) => (ServiceJson.Decode<string?>(call.Args[0].Json.Span) ?? "", null),
             _ => ("", null),
         };
         return classes.Find(type) is { } grain

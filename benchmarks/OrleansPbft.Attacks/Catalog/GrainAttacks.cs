@@ -156,6 +156,23 @@ internal static class GrainAttacks
                 GrainCall.GetMigrationStatus(nameof(ReadableGrain), after: null)
             )
             .AsRead(),
+        Of("ListStates", "full pages", static _ => GrainCall.ListStates(nameof(ReadableGrain), null, limit: 1000))
+            .AsRead(),
+        Of("FindStates", "full pages", static _ =>
+                GrainCall.FindStates(
+                    nameof(ReadableGrain),
+                    nameof(ReadableGrain.Text),
+                    RangeQuery.All,
+                    null,
+                    1000,
+                    false
+                )
+            )
+            .AsRead(),
+        Of("ReadState", "the first part of a state of 6 MB", static _ =>
+                GrainCall.ReadState(nameof(ReadableGrain), "large", offset: 0, digest: null)
+            )
+            .AsRead(),
         Of("GetOutcome", "the longest id", static _ => GrainCall.GetOutcome(new('x', GrainCall.MaxIdChars))).AsRead(),
         Of("Exists", "a state of 6 MB", static _ => GrainCall.Exists(nameof(ReadableGrain), "large")).AsRead(),
         (

@@ -139,6 +139,25 @@ internal sealed record GrainCall(
     /// <summary>Asks for an object with a grain's fields and states; null if it does not exist.</summary>
     public static GrainCall GetState(string grain, string key) => With(nameof(GetState), grain, key);
 
+    /// <summary>Asks for the <see cref="ValuePart"/> that begins at an offset in the result of <see cref="GetState"/>.</summary>
+    /// <param name="digest">Null for the first part, and for a further part the <see cref="ValuePart.Digest"/> of the first.</param>
+    public static GrainCall ReadState(string grain, string key, int offset, string? digest) =>
+        With(nameof(ReadState), grain, key, offset, digest);
+
+    /// <summary>Like <see cref="ListKeys"/>, for a <see cref="StatePage"/>. A state that fits no page is null there.</summary>
+    public static GrainCall ListStates(string grain, string? after, int limit) =>
+        With(nameof(ListStates), grain, after, limit);
+
+    /// <summary>Like <see cref="FindKeys"/>, for a page as in <see cref="ListStates"/>.</summary>
+    public static GrainCall FindStates(
+        string grain,
+        string index,
+        RangeQuery range,
+        string? after,
+        int limit,
+        bool allowsIncomplete
+    ) => With(nameof(FindStates), grain, index, range, after, limit, allowsIncomplete);
+
     /// <summary>Asks for a page of one of a grain's durable collections, as an <see cref="EntryPageDocument"/>.</summary>
     public static GrainCall ReadEntries(string grain, string key, EntryQuery query) =>
         With(nameof(ReadEntries), grain, key, query);

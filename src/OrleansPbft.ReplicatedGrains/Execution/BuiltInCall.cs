@@ -43,7 +43,9 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
             nameof(GrainCall.Exists) => Write(
                 transaction.State.Contains($"{RequireReadable(GrainData.Keys, hasKey: true).Name}/{Path.Key}")
             ),
-            nameof(GrainCall.GetState) => GetState(RequireReadable(GrainData.State, hasKey: true)),
+            nameof(GrainCall.GetState) => new StateQuery(this).Get(),
+            nameof(GrainCall.ReadState) => Write(new StateQuery(this).GetPart(Argument<int>(2), Argument<string?>(3))),
+            nameof(GrainCall.ListStates) => ListStates(),
             nameof(GrainCall.ReadEntries) => Write(ReadEntries()),
             nameof(GrainCall.ReadHistory) when Required<string>(0) == RoleCalls.HistorySubject => HistoryJson.Encode(
                 _roles.ReadHistory(Required<string>(1), Required<HistoryQuery>(2))
@@ -126,26 +128,10 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
         return new CollectionReader(transaction, grain, Path, query).Read();
     }
 
-    /// <summary>
-    /// Returns a grain's stored fields and states as JSON, with member names in place of numeric ids, and only the
-    /// count of each collection. Returns a JSON null if the grain has neither a record nor waiting work.
-    /// </summary>
-    private byte[] GetState(GrainClass grain)
+    private byte[] ListStates()
     {
-        var path = Path;
-        var stored = transaction.State.FindBytes(path.ToString());
-        var work = new WorkStore(transaction.State).FindWorkOf(path);
-        if (stored is null && work is null)
-            return Write<object?>(null);
-        if (grain.Version > 0 && work is { Held: [_, ..] held } && grain.FindMigration(new(stored)) is { } migration)
-            throw new PbftMigrationPendingException(
-                $"{MigrationInvocation.Refuse(path, migration).Message} Held for it: {string.Join(", ", held.Select(static one => $"{one.Method} waits for {one.WaitsFor}").Distinct())}."
-            );
-        var state = new StateView(transaction, call.Call).ToJson(grain, path, stored);
-        var reserved = transaction.Relay is null
-            ? 0
-            : SignedOutcome.Returned([]).Length + SignedOutcome.RepetitionBytes;
-        var room = transaction.Caller is null ? int.MaxValue : transaction.Call!.Runner.Options.MaxResultDataBytes;
-        return work?.AddTo(state, room - reserved) ?? state;
+        var (prefix, states) = ($"{RequireReadable(GrainData.Keys).Name}/", new StateQuery(this));
+        var keys = KeyPages.List(transaction.State, prefix, Argument<string?>(1), Argument<int>(2), states.TryAdd);
+        return states.Complete(keys.Next, unindexed: 0);
     }
 }

@@ -1,3 +1,5 @@
+using OrleansPbft.Client;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>The work that a grain has scheduled, or that is held or has failed, as the readers of its state see it (docs/reference/grain-calls.md).</summary>
@@ -16,7 +18,7 @@ internal sealed record GrainWork(
 )
 {
     /// <summary>Its name beside the grain's states. It is never stored.</summary>
-    public const string Member = "$waiting";
+    public const string Member = GrainStates.Waiting;
 
     /// <summary>The longest list.</summary>
     public const int MaxItems = 20;

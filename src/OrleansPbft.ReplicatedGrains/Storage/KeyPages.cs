@@ -10,12 +10,22 @@ internal static class KeyPages
 
     /// <summary>Lists the keys that follow a prefix in the state.</summary>
     /// <inheritdoc cref="Take" path="/exception"/>
-    public static KeyPage List(ServiceState state, string prefix, string? after, int limit) =>
-        Take(state.Keys(prefix, after is null ? "" : after + '\0').Select(static key => (key, key)), limit);
+    public static KeyPage List(
+        ServiceState state,
+        string prefix,
+        string? after,
+        int limit,
+        Func<string, bool>? accept = null
+    ) => Take(state.Keys(prefix, after is null ? "" : after + '\0').Select(static key => (key, key)), limit, accept);
 
+    /// <param name="accept">Gets each key, and may end the page before any key but the first.</param>
     /// <returns>A page whose <see cref="KeyPage.Next"/> is the row of its last key, so it shows nothing of a later grain.</returns>
     /// <exception cref="OperationRejectedException">The limit is out of range.</exception>
-    public static KeyPage Take(IEnumerable<(string Key, string Row)> found, int limit)
+    public static KeyPage Take(
+        IEnumerable<(string Key, string Row)> found,
+        int limit,
+        Func<string, bool>? accept = null
+    )
     {
         if (limit is < 1 or > MaxKeys)
             throw new OperationRejectedException($"A page has 1 to {MaxKeys} keys, not {limit}.");
@@ -25,7 +35,7 @@ internal static class KeyPages
         string? last = null;
         foreach (var (key, row) in found)
         {
-            if (keys.Count == limit || chars > MaxChars)
+            if (keys.Count == limit || chars > MaxChars || accept?.Invoke(key) == false)
                 return new(keys, last);
 
             GrainMeter.Charge(GrainPrices.StepsPerLookup + row.Length);

@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -7,7 +8,16 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Bytes">The value, encoded for <see cref="ValueUse.Feed"/>.</param>
 /// <param name="Problem">Why the value exists, but cannot be read.</param>
 /// <param name="Digest">At a replica, the SHA-256 of a value that is read in several parts.</param>
-internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null, string? Digest = null);
+internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null, string? Digest = null)
+{
+    public ValuePart PartAt(int offset)
+    {
+        if (Bytes is null)
+            return new(Bytes: null, Length: 0, Digest: null, Problem);
+        var part = Bytes.AsSpan(Math.Clamp(offset, 0, Bytes.Length));
+        return new(part[..Math.Min(StateView.PartBytes, part.Length)].ToArray(), Bytes.Length, Digest, Problem: null);
+    }
+}
 
 /// <summary>
 /// Shows stored data as the grain would see it now: with the current names of its members, with the defaults of new
@@ -25,6 +35,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     public const int PartBytes = 56 << 10;
 
     private const int MaxProblemChars = 500;
+    private const int MaxJsonBytes = 7 * ServiceState.MaxBytes; // a control character takes six
 
     private static readonly OperationContext ProbeCall = new(new(1), new(1_000_000_000_000_000), new(1), 0, 1);
     private static readonly ClientInfo ProbeCaller = new(ProbeCall.Client, "caller", []) { Domain = "domain" };
@@ -41,7 +52,7 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     /// <summary>Converts a grain's record to JSON, with only the count of each collection.</summary>
     public byte[] ToJson(GrainClass grain, GrainPath path, ReadOnlyMemory<byte>? stored)
     {
-        transaction.Announce(path, call);
+        Begin(grain, path);
         transaction.UseSchema(grain);
         List<(string Name, ReadOnlyMemory<byte> Bytes)> members = [];
         try
@@ -61,17 +72,19 @@ internal sealed class StateView(GrainTransaction transaction, string call)
             throw;
         }
 
+        // Names and Base64 make the JSON of the largest state several times as long as that state.
+        var record = GrainRecord.Join(members);
+        var json = StoredForm.TryToJson(record, dropsLabels: true, MaxJsonBytes);
+        _steps += Math.Max(0, (json?.Length ?? MaxJsonBytes) - record.Length) / GrainPrices.EncodedBytesPerStep;
         ChargeReader();
-        return ValueWriter.ConvertToJson(GrainRecord.Join(members), dropsLabels: true, new("The state", path));
+        return json
+            ?? throw new OperationRejectedException($"The state of {path} takes more than {MaxJsonBytes} bytes.");
     }
 
     /// <summary>Converts a grain's fields, a state or a collection entry. A failure is returned, and not thrown.</summary>
     public FeedValue ToFeed(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
-        // Announcing a call takes longer than converting a small value, so a page announces each class only once.
-        if (_announced.Add(source.Grain))
-            transaction.Announce(path, call);
-        _steps = 0;
+        Begin(source.Grain, path);
         FeedValue value;
         try
         {
@@ -126,6 +139,14 @@ internal sealed class StateView(GrainTransaction transaction, string call)
 
     private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
         StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
+
+    private void Begin(GrainClass grain, GrainPath path)
+    {
+        // Announcing a call takes longer than converting a small value, so a page announces each class only once.
+        if (_announced.Add(grain))
+            transaction.Announce(path, call);
+        _steps = 0;
+    }
 
     private void ChargeReader() => GrainMeter.Charge(Math.Min(_steps, GrainPrices.MaxViewSteps));
 

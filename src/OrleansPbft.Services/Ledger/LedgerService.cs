@@ -336,7 +336,7 @@ internal sealed class LedgerService(
             return caller == client || IsErasure(call);
         // Without grains, the result of this read is stored, and must not depend on a further row's steps.
         var position = _hasGrains ? _store.ReadPosition(index) : 0;
-        return source.MayRead(client, new(call.Operation, caller, sequence, position, time));
+        return source.MayRead(client, new(call.Operation, caller, sequence, position, time, call.Result));
     }
 
     private HistoryPage Find(ReadHistory history)

@@ -57,7 +57,8 @@ internal readonly record struct RecordedCall(
     ClientId Client,
     SequenceNumber Sequence,
     int Position,
-    Instant Time
+    Instant Time,
+    OperationResult Result
 );
 
 /// <summary>A service that tells the ledger who may read its operations.</summary>

@@ -18,11 +18,6 @@ internal sealed class LostHistoryException() : Exception("The cluster was restor
 /// </param>
 internal sealed class ChangeReader(IPbftClient client, string[] sources)
 {
-    private const int MaxAttempts = 2;
-
-    // Each read has a time-out from its start, so the parts of a large value must not all queue for a slow link.
-    private const int MaxPartsInFlight = 4;
-
     private readonly GrainClient _grains = new(client);
 
     // Where the feed ended when each value that did not fit into its page was fetched.
@@ -75,40 +70,16 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         CancellationToken cancellationToken
     )
     {
-        for (var attempt = 0; attempt < MaxAttempts; attempt++)
-        {
-            var first = await AskAsync<ValuePart>(CallFor(offset: 0, digest: null), cancellationToken);
-            if (first is not { Digest: not null, Bytes.Length: var step })
-                return new(source, location, new(first.Bytes, first.Problem));
-
-            // The digest ties the other parts to the first part, so their answers need not advance Seen.
-            var whole = new byte[first.Length];
-            first.Bytes.CopyTo(whole, 0);
-            var options = new ParallelOptions
-            {
-                MaxDegreeOfParallelism = MaxPartsInFlight,
-                CancellationToken = cancellationToken,
-            };
-            var isGone = false;
-            await Parallel.ForAsync(1, 1 + ((whole.Length - 1) / step), options, async (index, stop) =>
-            {
-                if (Volatile.Read(ref isGone))
-                    return;
-                if (await SendAsync<ValuePart>(CallFor(index * step, first.Digest), stop) is { Bytes: { } part })
-                    part.CopyTo(whole, index * step);
-                else
-                    Volatile.Write(ref isGone, true);
-            });
-            if (Digest.Of(whole).ToHex() == first.Digest)
-                return new(source, location, new(whole));
-        }
-
-        // The feed lists the changes that have interfered, so the value will be read again.
-        const string Problem = "The value changes faster than it can be read. Keep what grows in a durable collection.";
-        return new(source, location, new(Bytes: null, Problem));
-
-        GrainCall CallFor(int offset, string? digest) =>
-            GrainCall.ReadValue(source, Seen, location.Text, offset, digest);
+        // The answers of further parts need not advance Seen. The feed lists the changes that interfere with them, so
+        // such a value will be read again.
+        var whole = await ValueParts.ReadAsync(
+            (offset, digest, stop) =>
+                GrainCall.ReadValue(source, Seen, location.Text, offset, digest) is var call && digest is null
+                    ? AskAsync<ValuePart>(call, stop)
+                    : SendAsync<ValuePart>(call, stop),
+            cancellationToken
+        );
+        return new(source, location, new(whole.Bytes, whole.Problem));
     }
 
     /// <inheritdoc cref="GrainClient.WaitAsync"/>

@@ -105,7 +105,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     }
 
     /// <summary>Reads a part of the current value at a key.</summary>
-    public ValuePart ReadPart(string key, int offset) => PartOf(Find(key), offset);
+    public ValuePart ReadPart(string key, int offset) => Find(key).PartAt(offset);
 
     /// <summary>Reads a part of the value that has a digest. The part has no bytes if that value is gone.</summary>
     /// <remarks>
@@ -122,15 +122,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
                 : default;
         if (value.Digest != digest)
             value = Find(key);
-        return PartOf(value.Digest == digest ? value : default, offset);
-    }
-
-    private static ValuePart PartOf(FeedValue value, int offset)
-    {
-        if (value.Bytes is not { } bytes)
-            return new(Bytes: null, Length: 0, Digest: null, value.Problem);
-        var part = bytes.AsSpan(Math.Clamp(offset, 0, bytes.Length));
-        return new(part[..Math.Min(PageBytes, part.Length)].ToArray(), bytes.Length, value.Digest, Problem: null);
+        return (value.Digest == digest ? value : default).PartAt(offset);
     }
 
     /// <summary>Charges for stored bytes, and splits them into members if they are a grain's record.</summary>

@@ -63,16 +63,8 @@ internal sealed class IndexFeature : CallFeature
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name switch
         {
-            nameof(GrainCall.FindKeys) => ServiceJson.Encode(
-                QueryOf(call)
-                    .Find(
-                        call.Required<string>(1),
-                        call.Required<RangeQuery>(2),
-                        call.Argument<string?>(3),
-                        call.Argument<int>(4),
-                        allowsIncomplete: call.IsSet(5)
-                    )
-            ),
+            nameof(GrainCall.FindKeys) => ServiceJson.Encode(Find(call, accept: null)),
+            nameof(GrainCall.FindStates) => FindStates(call),
             nameof(GrainCall.ListIndexes) => ServiceJson.Encode(QueryOf(call).List()),
             nameof(GrainCall.ListUnindexedKeys) => ServiceJson.Encode(
                 QueryOf(call).ListUnindexed(call.Required<string>(1), call.Argument<string?>(2), call.Argument<int>(3))
@@ -142,6 +134,24 @@ internal sealed class IndexFeature : CallFeature
     /// <summary>Keeps the terms of each type's first grains, which show whether an index has swapped its parts.</summary>
     private bool IsSampled(string metadata) =>
         CollectionsMarshal.GetValueRefOrAddDefault(_sampled, metadata.Split('/')[1], out _)++ < MaxSampled;
+
+    private static IndexPage Find(BuiltInCall call, Func<string, bool>? accept) =>
+        QueryOf(call)
+            .Find(
+                call.Required<string>(1),
+                call.Required<RangeQuery>(2),
+                call.Argument<string?>(3),
+                call.Argument<int>(4),
+                allowsIncomplete: call.IsSet(5),
+                accept
+            );
+
+    private static byte[] FindStates(BuiltInCall call)
+    {
+        var states = new StateQuery(call);
+        var page = Find(call, states.TryAdd);
+        return states.Complete(page.Next, page.Unindexed);
+    }
 
     private static IndexQuery QueryOf(BuiltInCall call) => new(call.Transaction, call.Class, call.Transaction.Caller);
 }

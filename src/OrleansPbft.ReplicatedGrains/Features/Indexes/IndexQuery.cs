@@ -11,7 +11,14 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
     /// <exception cref="PbftIndexNotReadyException">The index is being filled, or lacks grains.</exception>
     /// <exception cref="UnauthorizedAccessException">The reader may not query this range.</exception>
     /// <exception cref="OperationRejectedException">There is no such index, or an argument does not fit it.</exception>
-    public IndexPage Find(string name, RangeQuery range, string? after, int limit, bool allowsIncomplete)
+    public IndexPage Find(
+        string name,
+        RangeQuery range,
+        string? after,
+        int limit,
+        bool allowsIncomplete,
+        Func<string, bool>? accept = null
+    )
     {
         GrainMeter.Charge(GrainPrices.StepsPerIndexQuery);
         var index = RequireReadable(name, range.Values.FirstOrDefault());
@@ -30,7 +37,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
             if (unindexed > 0 && (unindexed = store!.Status.Unindexed) > 0 && !allowsIncomplete)
                 throw RefuseIncomplete(index, unindexed);
 
-            var page = KeyPages.Take(store?.Scan(bounds) ?? [], limit);
+            var page = KeyPages.Take(store?.Scan(bounds) ?? [], limit, accept);
             return new(page.Keys, page.Next is null ? null : KeyBounds.CursorOf(page.Next), unindexed);
         }
         finally

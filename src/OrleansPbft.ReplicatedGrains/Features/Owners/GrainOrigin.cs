@@ -1,5 +1,3 @@
-using OrleansPbft.Services;
-
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Finds out how much of a key's past belongs to a grain that was made before its class named owners.</summary>

@@ -25,7 +25,7 @@ public interface IChartObserver : IGrainObserver
 }
 
 [KeepHistory]
-[AllowRead(GrainData.History | GrainData.State | GrainData.Events, Roles = "doctor")]
+[AllowRead(GrainData.Keys | GrainData.History | GrainData.State | GrainData.Events, Roles = "doctor")]
 [AllowRead(GrainData.History, Roles = "auditor")]
 [AllowRead(GrainData.State, Roles = "nurse")]
 public abstract class ChartBase : ReplicatedGrain, IChart

@@ -42,6 +42,8 @@ public sealed class CopyTests
             Call("a", nameof(IChart.Report), "a", Secret, "/observer"),
             Call("a", nameof(IChart.Report), "north", Secret, "/observer"),
             _grains.Call(GrainCall.GetState("Chart", "a"), Doctor),
+            _grains.Call(GrainCall.ReadState("Chart", "a", offset: 0, digest: null), Doctor),
+            _grains.Call(GrainCall.ListStates("Chart", after: null, limit: 9), Doctor),
             _grains.Call(GrainCall.ReadHistory("Chart", "a", new()), Doctor),
         ];
         var other = Call("b", nameof(IChart.Report), "a", "of b", "/observer");
