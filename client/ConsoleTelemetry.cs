@@ -19,6 +19,8 @@ internal static class ConsoleTelemetry
     public static TelemetryExport? Start(IConfiguration configuration, TextWriter notices)
     {
         var settings = new OtlpSettings(configuration);
+        foreach (var warning in settings.Warnings)
+            notices.WriteLine(warning);
         if (!settings.Any)
             return null;
         foreach (var problem in settings.Problems)

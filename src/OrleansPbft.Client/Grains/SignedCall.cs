@@ -148,6 +148,7 @@ internal sealed class SignedCall
     private static CallClaims ReadClaims(ReadOnlySpan<byte> payload) =>
         TryRead<CallClaims>(payload) switch
         {
+            null when ServiceJson.IsTooDeep(Decode(payload), Json.MaxDepth) => throw Malformed(ServiceJson.TooDeep),
             not { Call: { Id: null, User: null, Skipped: null } } => throw Malformed(
                 "Its payload must have exactly aud, relay, jti, exp (a whole number), read, and a call with grain, key, call and args."
             ),

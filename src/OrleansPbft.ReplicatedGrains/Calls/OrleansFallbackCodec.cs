@@ -42,9 +42,18 @@ internal sealed class OrleansFallbackCodec(IServiceProvider services)
             .DistinctBy(static codec => codec.Type)
             .ToDictionary(static codec => codec.Type);
 
-    public bool IsSupportedType(Type type) => type == typeof(OrleansFallbackCodec) || Known.ContainsKey(type);
+    /// <summary>Orleans takes the first codec that accepts a type, so this one declines what any other accepts.</summary>
+    public bool IsSupportedType(Type type) =>
+        IsTypeAllowed(type) == true
+        && (
+            type == typeof(OrleansFallbackCodec)
+            || !services
+                .GetServices<IGeneralizedCodec>()
+                .Any(codec => codec is not OrleansFallbackCodec && codec.IsSupportedType(type))
+        );
 
-    public bool? IsTypeAllowed(Type type) => IsSupportedType(type) ? true : null;
+    public bool? IsTypeAllowed(Type type) =>
+        type == typeof(OrleansFallbackCodec) || Known.ContainsKey(type) ? true : null;
 
     public object? DeepCopy(object? input, CopyContext context) =>
         input is null ? null : Read(input.GetType(), Write(input).Span);

@@ -1,6 +1,7 @@
 using System.Reflection;
 using Orleans.Concurrency;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -270,7 +271,7 @@ internal sealed class GrainClass
         ?? throw new OperationRejectedException(
             Indexes is []
                 ? $"{Name} has no index. Mark a property of its class with [Indexed]."
-                : $"{Name} has no index {name}. It has: {string.Join(", ", Indexes.Select(static index => index.Name))}."
+                : $"{Name} has no index {ErrorText.Abridge(name)}. It has: {string.Join(", ", Indexes.Select(static index => index.Name))}."
         );
 
     /// <summary>
@@ -313,7 +314,9 @@ internal sealed class GrainClass
             " or ",
             Methods.Where(entry => entry.Method.Info.Name == method).Select(static entry => entry.Method.Name)
         );
-        return new($"The grain {Name} has no method {method}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}");
+        return new(
+            $"The grain {Name} has no method {ErrorText.Abridge(method)}.{(overloads.Length > 0 ? $" Call {overloads}." : "")}"
+        );
     }
 
     private IEnumerable<GrainFacet> DefaultStateOf(Type type)

@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -78,7 +79,7 @@ internal sealed class GrainClasses
         ?? throw new OperationRejectedException(
             _byBaseInterface.Contains(name)
                 ? $"Several grains are a {name}. Use the interface of one of them: {string.Join(", ", _byBaseInterface[name].Select(static grain => grain.Interface.Type.Name))}."
-                : $"There is no grain {name}."
+                : $"There is no grain {ErrorText.Abridge(name)}."
         );
 
     public GrainMethod? FindMethod(GrainCall call) => Find(call.Grain)?.Find(call.Call)?.Method;

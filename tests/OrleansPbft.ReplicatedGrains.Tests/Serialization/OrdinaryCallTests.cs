@@ -24,6 +24,22 @@ public sealed class OrdinaryCallTests
         Assert.IsType<ExceptionCodec>(codecs.GetCodec(typeof(OtherException)));
     }
 
+    [Fact]
+    public void An_argument_of_a_replicated_grain_keeps_a_codec_that_the_application_adds_later()
+    {
+        using var without = new ServiceCollection().AddSerializer().AddPbftSerializer().BuildServiceProvider();
+        using var with = new ServiceCollection()
+            .AddSerializer()
+            .AddPbftSerializer()
+            .AddSingleton<IGeneralizedCodec, OwnCodec>()
+            .BuildServiceProvider();
+
+        Assert.IsType<OrleansFallbackCodec>(
+            without.GetRequiredService<CodecProvider>().GetCodec(typeof(OrleansRouteTests.Location))
+        );
+        Assert.IsType<OwnCodec>(with.GetRequiredService<CodecProvider>().GetCodec(typeof(OrleansRouteTests.Location)));
+    }
+
     private sealed class OwnException : Exception;
 
     private sealed class OtherException : Exception;
@@ -31,7 +47,8 @@ public sealed class OrdinaryCallTests
     /// <summary>Only the choice of this codec is tested.</summary>
     private sealed class OwnCodec : IGeneralizedCodec
     {
-        public bool IsSupportedType(Type type) => type == typeof(OwnException);
+        public bool IsSupportedType(Type type) =>
+            type == typeof(OwnException) || type == typeof(OrleansRouteTests.Location);
 
         public void WriteField<TBufferWriter>(
             ref Writer<TBufferWriter> writer,

@@ -1,5 +1,7 @@
+using System.Buffers.Text;
 using System.Net;
 using System.Net.ServerSentEvents;
+using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Core;
@@ -126,6 +128,8 @@ public sealed partial class HttpCallerTests
     [InlineData($"GET {Echo}/keys?limit=LONG")]
     [InlineData("GET status?LONG=1")]
     [InlineData("GET traces/LONG")]
+    [InlineData("GET grains/LONG/events")]
+    [InlineData($"GET {Echo}/indexes/LONG")]
     [InlineData("GET grains/LONG/state?key=a")]
     public async Task An_error_does_not_grow_with_its_input(string line)
     {
@@ -148,6 +152,28 @@ public sealed partial class HttpCallerTests
         Assert.Contains(
             "too-large",
             await AnswerAsync(line.Replace("LONG", text, StringComparison.Ordinal), RequestEntityTooLarge)
+        );
+    }
+
+    [Fact]
+    public async Task A_signed_call_that_nests_too_deeply_is_refused_for_that()
+    {
+        const int Levels = ServiceJson.MaxArgumentDepth + 1;
+        var zero = Base64Url.EncodeToString(new byte[32]);
+        string[] parts =
+        [
+            $$$"""{"alg":"ES256","typ":"pbft-call+jwt","jwk":{"kty":"EC","crv":"P-256","x":"{{{zero}}}","y":"{{{zero}}}"}}""",
+            $$$"""{"call":{"args":[{{{new string('[', Levels)}}}{{{new string(']', Levels)}}}]}}""",
+            "",
+        ];
+        var token = string.Join(
+            '.',
+            parts.Select(static part => Base64Url.EncodeToString(Encoding.UTF8.GetBytes(part)))
+        );
+
+        Assert.EndsWith(
+            ServiceJson.TooDeep,
+            await DetailAsync($"POST relay {token}", ("Content-Type", "application/jose"))
         );
     }
 
