@@ -20,6 +20,7 @@ internal static class GrainsCommand
             CreateWatch(context),
             HistoryCommands.CreateHistory(context),
             HistoryCommands.CreateProve(context),
+            OutcomeCommand.Create(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
             FailedWorkCommand.Create(context),

@@ -56,6 +56,8 @@ internal sealed class MemberOptions(CommandContext context, Command command, boo
             $"This needs your member's folder, which has a {ConfigFolder.Member}. Give it with --config, or with --folder."
         );
 
+    public bool HasFolder(ParseResult parse) => parse.Has(_folder);
+
     /// <summary>False if the command line has only a client's folder, which leads to no silo's HTTP API.</summary>
     public bool NamesSilo(ParseResult parse) =>
         parse.Has(_folder)

@@ -82,6 +82,26 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
         return TypedResults.Json(JsonElement.Parse(answer.Json.Span));
     }
 
+    /// <summary>Answers a built-in read from this silo's replica, without any rule of access. Check <see cref="IsOperator"/> first.</summary>
+    /// <inheritdoc cref="ReadAsync" path="/param"/>
+    public JsonElement Inspect(GrainCall read, Func<ReplicatedGrainService, ReplicatedGrainService>? copy = null)
+    {
+        var nodes = SiloServices.Of(http).Nodes;
+        try
+        {
+            var answer = copy is null
+                ? nodes
+                    .TryInspect((ReplicatedGrainService grains) => new StrongBox<JsonElement>(grains.Inspect(read)))
+                    ?.Value
+                : nodes.TryInspect(copy)?.Inspect(read);
+            return answer ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.");
+        }
+        catch (OperationRejectedException refusal)
+        {
+            throw Translate(refusal);
+        }
+    }
+
     /// <summary>Translates a refusal of this silo's replica for the <see cref="ProblemMapper"/>.</summary>
     internal static Exception Translate(OperationRejectedException refusal)
     {
@@ -118,24 +138,6 @@ internal sealed class GrainCaller(HttpContext http, GrainUser? user) : IEndpoint
 
         static BadHttpRequestException Malformed() =>
             new($"The header {Header} must be {Form}. Write other characters as \\uXXXX.");
-    }
-
-    private JsonElement Inspect(GrainCall read, Func<ReplicatedGrainService, ReplicatedGrainService>? copy)
-    {
-        var nodes = SiloServices.Of(http).Nodes;
-        try
-        {
-            var answer = copy is null
-                ? nodes
-                    .TryInspect((ReplicatedGrainService grains) => new StrongBox<JsonElement>(grains.Inspect(read)))
-                    ?.Value
-                : nodes.TryInspect(copy)?.Inspect(read);
-            return answer ?? throw new BadHttpRequestException("This silo runs no replica now. Ask another member.");
-        }
-        catch (OperationRejectedException refusal)
-        {
-            throw Translate(refusal);
-        }
     }
 
     private sealed record UserHeader(string Name, string[]? Roles = null);

@@ -52,7 +52,8 @@ internal static class GrainHistoryApi
                     After = after,
                     Limit = limit,
                     OldestFirst = oldestFirst,
-                }
+                },
+                withIds: true
             )
         );
 

@@ -68,6 +68,12 @@ internal static class GrainsApi
             .WithSummary(
                 "The named clients after an id, as this silo's replica stores them. An empty page ends the list."
             );
+        data.MapGet("/outcome", GetOutcomeAsync)
+            .AllowApplication()
+            .Produces<CallIdOutcome>()
+            .WithSummary(
+                "Whether the call with an id is done, has failed, or is not recorded. This never runs the call."
+            );
         data.MapGet("/profile", static (SiloServices silo) => TypedResults.Ok(silo.GrainClasses.Profiler.Snapshot()))
             .WithSummary("The calls, time, steps and bytes written of each grain method, since this silo has started.");
         data.MapGet("/{grain}/keys", static (GrainCaller caller, string grain, string? after, int limit = 100) =>
@@ -76,12 +82,7 @@ internal static class GrainsApi
             .AllowApplication()
             .Produces<KeyPage>()
             .WithSummary("A page of the keys of a grain type.");
-        data.MapGet("/{grain}/state", static (GrainCaller caller, string grain, string key) =>
-                caller.ReadAsync(GrainCall.GetState(grain, key), grains => grains.CopyRecord(new(grain, key)))
-            )
-            .AllowApplication()
-            .Produces<object>()
-            .WithSummary("The fields, states and waiting work of a grain; null if it has none.");
+        data.MapStatesApi();
         data.MapIndexesApi();
         data.MapGet("/{grain}/migration", static (GrainCaller caller, string grain, string? after) =>
                 caller.ReadAsync(GrainCall.GetMigrationStatus(grain, after))
@@ -130,6 +131,13 @@ internal static class GrainsApi
                 : operation
         );
     }
+
+    private static Task<IResult> GetOutcomeAsync(
+        GrainCaller caller,
+        [Description("The call's id.")] string id,
+        [Description("The name or the id of the key that has signed the call; by default the silo's.")] string? client,
+        [Description("The user for whom that key has called; by default the request's own user.")] string? user
+    ) => caller.ReadAsync(GrainCall.GetOutcome(id, client ?? (caller.IsOperator ? $"{caller.Client.Id}" : null), user));
 
     private static Task<IResult> ReadEntriesAsync(
         GrainCaller caller,

@@ -86,6 +86,8 @@ internal static class GrainsHttpApi
         schemas[nameof(HistoryEvent)].Properties!["data"] = new OpenApiSchema();
         schemas[nameof(HistoryChange)].Properties!["key"] = new OpenApiSchema();
         schemas[nameof(HistoryChange)].Properties!["value"] = new OpenApiSchema();
+        schemas[nameof(CallIdOutcome)].Properties!["result"] = OrNull(new OpenApiSchema());
+        schemas[nameof(StateEntry)].Properties!["state"] = new OpenApiSchema();
         schemas[nameof(OperationAnswer)].Properties!["answer"] = OrNull(new OpenApiSchema());
         schemas[nameof(GrainCall)] = ObjectOf([
             new("grain", text),
@@ -99,6 +101,8 @@ internal static class GrainsHttpApi
 
 /// <summary>Reads and writes the JSON of the grains' routes.</summary>
 [JsonSerializable(typeof(CallerDocument))]
+[JsonSerializable(typeof(CallIdOutcome))]
+[JsonSerializable(typeof(StatePage))]
 [JsonSerializable(typeof(MethodDocument[]))]
 [JsonSerializable(typeof(GrainCall))]
 [JsonSerializable(typeof(GrainContract[]))]

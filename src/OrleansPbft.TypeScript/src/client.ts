@@ -57,6 +57,29 @@ export interface ClientInfo {
   readonly isMovedFromServer: boolean;
 }
 
+/** What the replicas have recorded under a call id. */
+export interface CallIdOutcome {
+  readonly id: string;
+  /** `NotRecorded` proves nothing: the call may still run, or its record may have expired. */
+  readonly status: 'Done' | 'Failed' | 'NotRecorded';
+  /** For how long after a call the replicas keep its id at least. */
+  readonly retentionSeconds: number;
+  /** What the method has returned; null for nothing. */
+  readonly result: unknown;
+  /** The message of the failure; null if the call has not failed. */
+  readonly reason: string | null;
+  /** True if the result and the reason are left out, because they are too large, or not for this asker. */
+  readonly isAbridged: boolean;
+}
+
+/** Whose call is meant. By default it is the asker's own. */
+export interface OutcomeOptions extends SendOptions {
+  /** The name or the id of the key that has signed the call. The authority of its domain may ask for the status. */
+  readonly client?: string;
+  /** The user for whom that key has called. */
+  readonly user?: string;
+}
+
 type CallRequest = Pick<Claims, 'read' | 'call'>;
 
 /** The arguments by name, which may be left out if none is required, and the options. */
@@ -139,8 +162,10 @@ export class SigningClient<Api extends Grains = Grains> {
       call: (call, args = {}, options) => this.#call({ grain, key, call, args }, options),
       read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
       state: (options) => this.#read(builtIn('GetState', grain, key), options),
-      history: async (query = {}, options) =>
-        toPage(await this.#read(builtIn(readHistory, grain, key, query), options)),
+      history: async ({ withCallIds, ...query } = {}, options) =>
+        toPage(
+          await this.#read(builtIn(readHistory, grain, key, query, ...(withCallIds ? [false, true] : [])), options),
+        ),
     };
   }
 
@@ -157,6 +182,16 @@ export class SigningClient<Api extends Grains = Grains> {
       isMovedFromServer = false,
     } = value as Omit<ClientInfo, 'isMovedFromServer'> & Partial<ClientInfo>;
     return { value: { id, name, roles, isMovedFromServer }, receipt };
+  }
+
+  /**
+   * Reads how the call with an id has ended. Unlike a repetition, this never runs the call. It throws like
+   * {@link Grain.read}.
+   * @param id The {@link CallOptions.id} of the call.
+   */
+  async outcome(id: string, { client, user, ...options }: OutcomeOptions = {}): Promise<Proven<CallIdOutcome>> {
+    const { value, receipt } = await this.#read(builtIn('GetOutcome', id, client ?? null, user ?? null), options);
+    return { value: { result: null, reason: null, ...(value as Partial<CallIdOutcome>) } as CallIdOutcome, receipt };
   }
 
   /**
@@ -193,7 +228,14 @@ export class SigningClient<Api extends Grains = Grains> {
         throw new OutcomeUnknownError(`${repeat(id)} ${cause.message}`, id, undefined, { cause });
       });
       return this.send(token, options);
-    }, options.signal);
+    }, options.signal).catch(async (failure: unknown) => {
+      if (!(failure instanceof CallIdConflictError)) throw failure;
+      // The receipt does not say how the first call has ended. The conflict is proven, with or without that detail.
+      const [first] = await Promise.allSettled([this.outcome(id, options)]);
+      throw first.status === 'fulfilled'
+        ? new CallIdConflictError(id, failure.receipt, first.value.value.status)
+        : failure;
+    });
   }
 
   async #read(call: GrainCall, options: SendOptions = {}): Promise<Proven<unknown>> {

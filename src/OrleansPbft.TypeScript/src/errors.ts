@@ -107,9 +107,16 @@ export class CallIdConflictError extends PbftError {
     callId: string,
     /** The proof that this token will never run. */
     readonly receipt: VerifiedReceipt,
+    /** How the first call with this id has ended, if the client could learn that. */
+    readonly firstStatus: 'Done' | 'Failed' | 'NotRecorded' = 'NotRecorded',
   ) {
+    const advice = {
+      Done: 'That call is done, and may be an earlier attempt at the same work. Ask for its outcome.',
+      Failed: 'That call has failed, and has changed nothing. Take another id for this one.',
+      NotRecorded: 'It may be an earlier attempt at the same work, so ask for its outcome.',
+    };
     super(
-      `A call with the id ${callId} exists, but differs in its grain, its method, or the spelling of its arguments. It may be an earlier attempt at the same work, so read the grain or its history to learn what it did.`,
+      `A call with the id ${callId} exists, but differs in its grain, its method, or the spelling of its arguments. ${advice[firstStatus]}`,
     );
   }
 }

@@ -1,7 +1,9 @@
 export {
+  type CallIdOutcome,
   type CallOptions,
   type ClientInfo,
   type Grain,
+  type OutcomeOptions,
   type SendOptions,
   SigningClient,
   type SigningClientOptions,

@@ -41,6 +41,28 @@ test('a user learns her name and roles only from the receipt of her own read', a
   await assert.rejects(client.whoAmI(), OutcomeUnknownError);
 });
 
+test('a user asks for the outcome of an id, and a conflict says how the first call has ended', async () => {
+  const failed = { id: 'deal-77', status: 'Failed', retentionSeconds: 86_400, reason: 'No.', isAbridged: false };
+  const asked: unknown[] = [];
+  const client = await fake.connect((token) => {
+    if (!decodeJwt<{ read: boolean }>(token).read) return fake.receipt(token, '{"outcome":"conflict"}');
+    asked.push(argumentsOf(token));
+    return fake.receipt(token, returned(JSON.stringify(failed)));
+  });
+
+  const { value } = await client.outcome('deal-77', { client: 'ada@bank' });
+  const closing = client.grain('Account', 'ada').call('Close', {}, { id: 'deal-77' });
+  const conflict = await failureOf(CallIdConflictError, closing);
+
+  assert.deepEqual(value, { ...failed, result: null });
+  assert.equal(conflict.firstStatus, 'Failed');
+  assert.match(conflict.message, /That call has failed/);
+  assert.deepEqual(asked, [
+    ['deal-77', 'ada@bank', null],
+    ['deal-77', null, null],
+  ]);
+});
+
 test('a callback may sign in either encoding, but only with the right key', async () => {
   const { publicKey, privateKey } = await crypto.subtle.generateKey({ name: 'ECDSA', namedCurve: 'P-256' }, true, [
     'sign',

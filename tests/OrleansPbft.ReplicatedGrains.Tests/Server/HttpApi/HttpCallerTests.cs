@@ -30,6 +30,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         "GET grains/CallerEchoGrain/history?key=bob@bank",
         """POST grains/CallerEchoGrain/history/proof {"key":"bob@bank","number":1}""",
         "GET grains/CallerEchoGrain/indexes/Notes?value=bob@bank",
+        "GET grains/CallerEchoGrain/indexes/Notes/states?value=bob@bank",
         EventsOfBob,
     ];
 
@@ -37,6 +38,7 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
     [
         .. ReadsOfBob,
         "GET grains/CallerEchoGrain/keys",
+        "GET grains/CallerEchoGrain/states",
         "GET grains/CallerEchoGrain/entries?key=bob@bank&collection=any",
         "GET grains/CallerEchoGrain/indexes/Notes/unindexed",
         "GET grains/CallerEchoGrain/migration",
@@ -117,6 +119,10 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
         await ExpectAsync($"{Find}&local=true", user: null, OK, AdaName);
         await ExpectAsync(Find, user: null, Forbidden, "The client silo (");
         await ExpectAsync(Find, Ada, OK, "\"next\":null");
+        const string State = $$"""{"key":"{{AdaName}}","state":{"$fields":{"seen":[""";
+        await ExpectAsync($"GET grains/CallerEchoGrain/indexes/Notes/states?value={AdaName}", Ada, OK, State);
+        await ExpectAsync($"GET grains/CallerEchoGrain/indexes/Notes/states?value={AdaName}", user: null, OK, State);
+        await ExpectAsync("GET grains/CallerEchoGrain/states", user: null, OK, State);
         await ExpectAsync("GET grains/CallerEchoGrain/indexes", Ada, OK, "Ready");
         await ExpectAsync("GET grains/CallerEchoGrain/indexes/Notes/unindexed", user: null, OK, "[]");
         await ExpectAsync("GET grains/CallerEchoGrain/migration?after=a", user: null, OK, "\"isScanning\":false");
@@ -139,6 +145,34 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
 
         Task ExpectAsync(string line, string? user, HttpStatusCode status, string part) =>
             silo.ExpectAsync(Operator, line, user, status, part);
+    }
+
+    [Fact]
+    public async Task A_user_and_the_operator_look_up_a_call_by_its_id()
+    {
+        const string Ask = "GET grains/outcome?id=deal-77";
+        var note = new GrainCall("CallerEchoGrain", "ida@bank", "Note", [], "deal-77");
+        const string Ida = """{"name":"ida@bank","roles":["teller"]}""";
+        await silo.ExpectAsync(Application, Untyped(note), Ida, OK, "sequence");
+
+        await silo.ExpectAsync(Application, Ask, Ida, OK, "\"status\":\"Done\"");
+        await silo.ExpectAsync(Application, Ask, Eve, OK, "\"status\":\"NotRecorded\"");
+        await silo.ExpectAsync(Application, $"{Ask}&user=ida@bank", Eve, Forbidden, "may not ask");
+        await silo.ExpectAsync(Operator, $"{Ask}&client=nobody", user: null, BadRequest, "No key has that name");
+        await silo.ExpectAsync(
+            Application,
+            "GET grains/CallerEchoGrain/history?key=ida@bank",
+            Ida,
+            OK,
+            "\"callId\":\"deal-77\""
+        );
+        await HostTests.EventuallyAsync(async () =>
+        {
+            using var outcome = await silo.SendAsync(Operator, $"{Ask}&user=ida@bank");
+            using var calls = await silo.SendAsync(Operator, "GET grains/calls");
+            return (await outcome.Content.ReadAsStringAsync(Cancelled)).Contains("\"status\":\"Done\"")
+                && (await calls.Content.ReadAsStringAsync(Cancelled)).Contains("\"callId\":\"deal-77\"");
+        });
     }
 
     /// <summary>Asks every endpoint with each of its methods, so a new one is tested as soon as it exists.</summary>
@@ -173,16 +207,19 @@ public sealed partial class HttpCallerTests(CallerEchoSilo silo) : IClassFixture
                 "GET /openapi/{documentName}.json",
                 "GET /v1/grains",
                 "GET /v1/grains/caller",
+                "GET /v1/grains/outcome",
                 "GET /v1/grains/{grain}/entries",
                 "GET /v1/grains/{grain}/events",
                 "GET /v1/grains/{grain}/history",
                 "GET /v1/grains/{grain}/indexes",
                 "GET /v1/grains/{grain}/indexes/{index}",
+                "GET /v1/grains/{grain}/indexes/{index}/states",
                 "GET /v1/grains/{grain}/indexes/{index}/unindexed",
                 "GET /v1/grains/{grain}/keys",
                 "GET /v1/grains/{grain}/methods",
                 "GET /v1/grains/{grain}/migration",
                 "GET /v1/grains/{grain}/state",
+                "GET /v1/grains/{grain}/states",
                 "GET /v1/relay",
                 "POST /v1/grains",
                 "POST /v1/grains/{grain}/history/proof",
