@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using OrleansPbft.Client;
+using OrleansPbft.Core;
 using Spectre.Console.Rendering;
 
 namespace OrleansPbft.ClientConsole;
@@ -73,7 +74,7 @@ internal sealed record CommandOutput
     /// <summary>Makes an error of several lines, each of which is escaped.</summary>
     public static CommandOutput Error(int exitCode, string code, IEnumerable<string> lines, params object[] json)
     {
-        var shown = lines.Select(Shorten).ToArray();
+        var shown = lines.Select(static line => ErrorText.Abridge(line, MaxErrorChars)).ToArray();
         var error = ConsoleJson.Merge([new { code, message = string.Join('\n', shown) }, .. json]);
         return new(exitCode, TextOf(shown), [new { error }]) { IsError = true };
     }
@@ -126,10 +127,6 @@ internal sealed record CommandOutput
             await writer.WriteLineAsync();
         }
     }
-
-    /// <summary>Leaves out the middle of a line that quotes a long input. The cause is before it, and the advice after it.</summary>
-    private static string Shorten(string line) =>
-        line.Length <= MaxErrorChars ? line : $"{line[..(MaxErrorChars / 4)]} ... {line[^(MaxErrorChars / 8)..]}";
 
     private static string TextOf(IEnumerable<string> lines) => string.Join('\n', lines.Select(TerminalText.EscapeLine));
 

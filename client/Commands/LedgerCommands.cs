@@ -215,10 +215,8 @@ internal static class LedgerCommands
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var trusted = await LoadTrustedAsync(context, parse, cluster, cancelled);
-            var both = await Task.WhenAll(
-                parse
-                    .GetRequiredValue(files)
-                    .Select(file => ReadCheckpointAsync(file, trusted, parse.GetValue(retired), cancelled))
+            var both = Array.ConvertAll(parse.GetRequiredValue(files), file =>
+                ReadCheckpoint(file, trusted, parse.GetValue(retired))
             );
             if (Auditor.DescribeFork(both[0], both[1], trusted) is { } fork)
                 throw new AuditFailedException(fork);
@@ -250,9 +248,7 @@ internal static class LedgerCommands
         {
             var epoch = await LoadTrustedAsync(context, parse, cluster, cancelled);
             if (parse.GetValue(file) is { } receipt)
-                epoch = (await ReadCheckpointAsync(receipt, epoch, parse.GetValue(retired), cancelled))
-                    .Verify(epoch)
-                    .Epoch;
+                epoch = ReadCheckpoint(receipt, epoch, parse.GetValue(retired)).Verify(epoch).Epoch;
             var keys = epoch.Membership.Replicas.Select(key => LedgerCheckpoint.FormatVerifierKey(epoch.Id, key));
             var text = Encoding.UTF8.GetBytes(string.Join('\n', keys) + '\n');
             return CommandOutput.Bytes(
@@ -296,19 +292,14 @@ internal static class LedgerCommands
         static string Shorten(string text) => text.Length <= MaxShownChars ? text : $"{text[..MaxShownChars]}...";
     }
 
-    private static async Task<CertifiedCheckpoint> ReadCheckpointAsync(
-        FileInfo file,
-        ClusterInfo trusted,
-        bool trustRetiredKeys,
-        CancellationToken cancelled
-    )
+    private static CertifiedCheckpoint ReadCheckpoint(FileInfo file, ClusterInfo trusted, bool trustRetiredKeys)
     {
         var text = InputFile.ReadText(file.FullName, TextKind.Receipt);
         try
         {
             var checkpoint = Receipt.IsReceipt(text)
                 ? Receipt.Parse(text).Checkpoint
-                : await AuditFolder.ReadCheckpointAsync(file.FullName, cancelled);
+                : AuditFolder.ReadCheckpoint(file.FullName);
             var (epoch, signers) = checkpoint.Verify(trusted);
             if (!trustRetiredKeys)
                 trusted.RequireCurrentKeys(epoch, signers);

@@ -84,7 +84,7 @@ internal sealed class AuditFolder : MerkleLog
         cluster = await ClusterInfo.LoadAsync(trusted, cancelled);
         try
         {
-            var folder = new AuditFolder(root, cluster, await ReadCheckpointAsync(checkpoint, cancelled));
+            var folder = new AuditFolder(root, cluster, ReadCheckpoint(checkpoint));
             folder.Pinned!.Verify(cluster);
             folder._first =
                 ReadNumber(folder.FirstPath) is { } first && first % TileWidth == 0 && first < folder.Size
@@ -104,14 +104,11 @@ internal sealed class AuditFolder : MerkleLog
     /// Reads the checkpoint file of an audit folder with its epoch certificates, without verifying them.
     /// </summary>
     /// <exception cref="InvalidDataException">A file is malformed.</exception>
-    public static async Task<CertifiedCheckpoint> ReadCheckpointAsync(string path, CancellationToken cancelled)
+    public static CertifiedCheckpoint ReadCheckpoint(string path)
     {
-        var note = LedgerCheckpoint.Parse(NoteEncoding.SplitLines(await File.ReadAllTextAsync(path, cancelled)));
+        var note = LedgerCheckpoint.Parse(NoteEncoding.SplitLines(InputFile.ReadText(path, TextKind.Note)));
         var epochs = EpochsPathOf(Path.GetDirectoryName(path)!, note.Size);
-        return new(
-            note,
-            CertifiedCheckpoint.DecodeEpochs(File.Exists(epochs) ? await File.ReadAllBytesAsync(epochs, cancelled) : [])
-        );
+        return new(note, CertifiedCheckpoint.DecodeEpochs(File.Exists(epochs) ? InputFile.ReadOwnBytes(epochs) : []));
     }
 
     /// <summary>

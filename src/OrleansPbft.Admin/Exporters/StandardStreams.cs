@@ -9,7 +9,7 @@ internal static class StandardStreams
     private static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// Makes redirected streams use UTF-8 and line feeds, and lets a Windows terminal show all characters. By default
+    /// Makes redirected output use UTF-8 and line feeds, and lets a Windows terminal show all characters. By default
     /// .NET uses the code page or the locale's character set, and silently replaces the characters that are missing.
     /// </summary>
     public static void UseUnicode()
@@ -19,8 +19,6 @@ internal static class StandardStreams
             Console.OutputEncoding = Encoding.Unicode;
         if (!OperatingSystem.IsWindows() && Console.OutputEncoding.CodePage == Encoding.UTF8.CodePage)
             return;
-        if (Console.IsInputRedirected)
-            Console.SetIn(new StreamReader(Console.OpenStandardInput()));
         if (Console.IsOutputRedirected)
             Console.SetOut(CreateWriter(Console.OpenStandardOutput()));
         if (Console.IsErrorRedirected)

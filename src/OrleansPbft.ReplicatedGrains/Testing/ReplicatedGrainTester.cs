@@ -6,6 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Testing;
@@ -335,7 +336,7 @@ public sealed class ReplicatedGrainTester : IPbftClient, IFailureSource
         var file = Path.Combine(Path.GetDirectoryName(sourceFile) ?? "", path);
         lock (_gate)
         {
-            var recorded = File.Exists(file) ? File.ReadAllText(file).ReplaceLineEndings("\n") : "";
+            var recorded = File.Exists(file) ? InputFile.ReadText(file, TextKind.Schema).ReplaceLineEndings("\n") : "";
             var current = GrainStack.Run(() => SchemaFile.Update(recorded, _classes, new(_first.Values, _classes)));
             if (current != recorded)
                 File.WriteAllText(file, current);

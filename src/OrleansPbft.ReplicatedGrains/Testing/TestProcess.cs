@@ -6,6 +6,7 @@ using System.Runtime.InteropServices;
 using System.Text.Json;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -86,7 +87,9 @@ internal sealed class TestProcess : IDisposable
 
         var grains = setup.Grains.Select(static name => Type.GetType(name, throwOnError: true)!);
         var replica = new TestReplica(new(grains, services.BuildServiceProvider()));
-        while (Console.ReadLine() is { } line)
+        using var input = InputFile.CreateReader(Console.OpenStandardInput());
+        var lines = new LineReader(input, "standard input", int.MaxValue); // only the tester writes there
+        while (lines.ReadLine() is { } line)
         {
             var operation = JsonSerializer.Deserialize<TestOperation>(line)!;
             output.WriteLine(JsonSerializer.Serialize(GrainStack.Run(() => replica.Run(operation))));

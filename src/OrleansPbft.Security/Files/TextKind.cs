@@ -16,6 +16,8 @@ internal sealed record TextKind(string Name, int MaxBytes, string Marker = "")
 
     public static readonly TextKind Settings = new("a file of settings", 1 << 20);
 
+    public static readonly TextKind Schema = new("a schema", 16 << 20);
+
     /// <summary>A short text, such as a digest, a number or a signed checkpoint.</summary>
     public static readonly TextKind Note = new("what its name says", 1 << 20);
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Server;
 
@@ -28,7 +29,10 @@ internal sealed record OpenFileBudget(long Limit, int Journals, int Replicas)
     /// <param name="addresses">At how many addresses without TLS the silo serves its operator.</param>
     public static int Fit(KestrelServerOptions kestrel, int wanted, int addresses)
     {
-        if (!File.Exists(LimitsFile) || ParseLimit(File.ReadLines(LimitsFile)) is not { } limit)
+        if (
+            !File.Exists(LimitsFile)
+            || ParseLimit(InputFile.ReadText(LimitsFile, TextKind.Note).Split('\n')) is not { } limit
+        )
             return wanted;
         var services = kestrel.ApplicationServices;
         if (services.GetService<EndpointSettings>() is { Problems: [_, ..] })

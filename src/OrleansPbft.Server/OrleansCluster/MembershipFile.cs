@@ -95,7 +95,7 @@ internal sealed class MembershipFile(string path, string clusterId) : IMembershi
         MembershipTable? table;
         try
         {
-            table = JsonSerializer.Deserialize(File.ReadAllBytes(path), MembershipJson.Default.MembershipTable);
+            table = JsonSerializer.Deserialize(InputFile.ReadOwnBytes(path), MembershipJson.Default.MembershipTable);
         }
         catch (JsonException damaged)
         {

@@ -223,7 +223,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     {
         if (_file is not var (path, program) || !File.Exists(path))
             return;
-        var saved = JsonSerializer.Deserialize<Saved>(File.ReadAllBytes(path), JsonSerializerOptions.Strict);
+        var saved = JsonSerializer.Deserialize<Saved>(InputFile.ReadOwnBytes(path), JsonSerializerOptions.Strict);
         if (saved?.Program == program.Value)
         {
             _current = new(saved.Incidents, _current.Hanging);

@@ -87,7 +87,7 @@ public sealed class UserInputTests : IDisposable
         var word = await RunScriptAsync(new('x', 500_000));
         var words = await RunScriptAsync($"get {string.Join(' ', Enumerable.Range(0, 2000))}");
 
-        Assert.InRange(word.Errors.Length, 1, 1000);
+        Assert.InRange(word.Errors.Length, 1, 2100);
         Assert.EndsWith("xxx'.\n--help lists the commands.\n", word.Errors, StringComparison.Ordinal);
         Assert.Equal(6, words.Errors.Count('\n'));
     }
