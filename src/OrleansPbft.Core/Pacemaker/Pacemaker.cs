@@ -56,6 +56,9 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
 
     private bool HasGivenUp => _wanted[Self.Index] > Replica.View;
 
+    private bool MayResignForTerm =>
+        _timers.IsRotationExpected(PlannedResignation, Now) || _timers.IsResignationDue(PlannedResignation, Now);
+
     /// <summary>How long a suspicion counts after it was received.</summary>
     private TimeSpan Lease => Options.RequestTimeout;
 
@@ -207,7 +210,10 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
         var wanted = isSuspected && IsViewOver ? ViewWantedBy(Cluster.WeakQuorum) : Replica.View.Next;
         if (isSuspected && wanted > WantedView)
         {
-            var isPlanned = _timers.IsRotationExpected(PlannedSuspicion, Now);
+            // The backups' answers to a resignation may overtake it. After a failure, our own time-out is near too.
+            var isPlanned =
+                _timers.IsRotationExpected(PlannedSuspicion, Now)
+                || (!IsPrimary && MayResignForTerm && !_timers.IsTimeoutNear(Primary, Now));
             GiveUpBefore(wanted, isPlanned ? SuspicionCause.TermEnded : SuspicionCause.None);
             isSuspicionDue = true;
         }
@@ -232,12 +238,7 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
         if (_primaryEquivocated)
             return SuspicionCause.Equivocation;
         if (Replica.IsActive && _wanted[Primary.Index] > Replica.View)
-        {
-            var isPlanned =
-                _timers.IsRotationExpected(PlannedResignation, Now)
-                || _timers.IsResignationDue(PlannedResignation, Now);
-            return isPlanned ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
-        }
+            return MayResignForTerm ? SuspicionCause.TermEnded : SuspicionCause.PrimaryResigned;
 
         // The primary is not to blame while a committed batch waits for a job of this replica, such as a slow read.
         if (Replica.RunningJob is not null && Replica.FindSlot(Replica.LastExecuted.Next)?.Committed is not null)

@@ -161,6 +161,11 @@ internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)
     /// <summary>Returns true after the term, its overtime and its extension.</summary>
     public bool IsRotationDue(Instant now) => Instant.Min(now, _trialBegan) >= RotationDue && IsTermOver(now);
 
+    /// <summary>Returns true if a time-out for a failure expires within half of the time-out for silence.</summary>
+    public bool IsTimeoutNear(ReplicaId primary, Instant now) =>
+        FindExpired(primary, now.Plus(options.SilenceTimeout / 2))
+            is not (SuspicionCause.None or SuspicionCause.TermEnded);
+
     /// <summary>Returns the time-out that has expired, if any.</summary>
     public SuspicionCause FindExpired(ReplicaId? primary, Instant now)
     {

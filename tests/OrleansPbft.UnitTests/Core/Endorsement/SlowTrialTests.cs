@@ -29,6 +29,29 @@ public sealed class SlowTrialTests : DraftTestBase
         Assert.Equal([SuspicionCause.TermEnded], Suspicions);
     }
 
+    /// <summary>A call ends a pause, and the primary resigns. The other backups' answers arrive before the resignation.</summary>
+    [Theory]
+    [InlineData(0, true)]
+    [InlineData(100, false)]
+    public void A_backup_that_follows_others_after_a_pause_reports_a_rotation_unless_it_waits_for_a_silent_primary(
+        int waitedMilliseconds,
+        bool isPlanned
+    )
+    {
+        var backup = NewReplica().WithFirstBatch();
+        backup.Tick(backup.Options.PrimaryTerm * 0.8);
+        if (waitedMilliseconds > 0)
+            backup.Step(Call());
+        backup.Tick(TimeSpan.FromMilliseconds(waitedMilliseconds));
+
+        backup.StepAll(new Suspect(View.Initial, new(2)), new Suspect(View.Initial, new(3)));
+
+        Assert.Equal(
+            isPlanned ? SuspicionCause.TermEnded : SuspicionCause.None,
+            Assert.Single(backup.Events(ProtocolEventKind.ViewGivenUp)).SuspicionCause
+        );
+    }
+
     [Fact]
     public void No_trial_begins_after_the_term()
     {

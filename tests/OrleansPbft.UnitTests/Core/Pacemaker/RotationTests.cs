@@ -156,7 +156,8 @@ public sealed class RotationTests
     }
 
     [Theory]
-    [InlineData(9, false)]
+    [InlineData(7, false)]
+    [InlineData(10, true)] // the primary resigns at a checkpoint from here on
     [InlineData(12, true)]
     public void A_replica_that_follows_others_reports_a_rotation_only_at_the_end_of_its_term(int steps, bool isPlanned)
     {
