@@ -18,12 +18,17 @@ internal static class TraceMerge
         if (reports.Count == 1)
             return reports[0];
         var start = reports.Min(static report => report.Start);
+        var decisive = FindDecisive(reports, start);
+        var lateAfter = decisive is null ? null : OffsetOf(decisive, start) + decisive.LateAfterUs;
+        var isLate = reports.ToLookup(report => OffsetOf(report, start) > lateAfter);
+        reports = [.. isLate[false]];
         var latest = reports.MaxBy(static report => report.View)!;
         var hosted = reports.SelectMany(static report => report.Hosted).Distinct().Order().ToArray();
         var messages = reports
             .SelectMany(report =>
                 report.Messages.Select(message => (Report: report, Message: Shift(message, OffsetOf(report, start))))
             )
+            .Where(item => !(item.Message.SentUs > lateAfter || item.Message.ArrivedUs > lateAfter))
             .GroupBy(static item => (item.Message.Kind, item.Message.From, item.Message.To))
             .Select(group => Join([.. group], hosted, (now.UtcDateTime - start).TotalMicroseconds))
             .OrderBy(static message => message.SentUs ?? message.ArrivedUs ?? long.MaxValue)
@@ -35,7 +40,10 @@ internal static class TraceMerge
         {
             Title = FindDisagreement(reports) is { } disagreement ? $"{latest.Title}; {disagreement}" : latest.Title,
             Start = start,
-            DurationUs = reports.Max(report => OffsetOf(report, start) + report.DurationUs),
+            DurationUs = (decisive is null ? reports : [decisive]).Max(report =>
+                OffsetOf(report, start) + report.DurationUs
+            ),
+            LateAfterUs = lateAfter,
             Hosted = hosted,
             Complete =
                 reports
@@ -49,6 +57,8 @@ internal static class TraceMerge
             [
                 .. reports
                     .SelectMany(report => report.Phases.Select(phase => Shift(phase, OffsetOf(report, start))))
+                    .Where(phase => !(phase.BeganUs > lateAfter))
+                    .Select(phase => phase.EndedUs > lateAfter ? phase with { EndedUs = null } : phase)
                     .OrderBy(static phase => phase.Replica)
                     .ThenBy(static phase => phase.BeganUs),
             ],
@@ -58,9 +68,29 @@ internal static class TraceMerge
                     .SelectMany(report =>
                         report.Events.Select(what => what with { AtUs = what.AtUs + OffsetOf(report, start) })
                     )
+                    .Concat(
+                        from report in isLate[true]
+                        from replica in report.Hosted
+                        select new TraceEventDocument
+                        {
+                            Replica = replica,
+                            AtUs = OffsetOf(report, start),
+                            Text = "begins late, or its clock is ahead, so its report is left out",
+                        }
+                    )
                     .OrderBy(static traceEvent => traceEvent.AtUs),
             ],
         };
+    }
+
+    /// <summary>Finds the report whose end is that of the whole trace; null if too few have ended.</summary>
+    private static TraceDocument? FindDecisive(IReadOnlyList<TraceDocument> reports, DateTime start)
+    {
+        var needed = reports[0].Kind == TraceDocument.RequestKind ? reports[0].Tolerated + 1 : reports[0].Quorum;
+        return reports
+            .Where(static report => report.LateAfterUs >= 0)
+            .OrderBy(report => OffsetOf(report, start) + report.DurationUs)
+            .ElementAtOrDefault(Math.Min(needed, reports.Count) - 1);
     }
 
     private static TraceMessageDocument Join(

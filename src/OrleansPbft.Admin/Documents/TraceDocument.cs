@@ -40,8 +40,17 @@ public sealed record TraceDocument
     /// </summary>
     public required DateTime Start { get; init; }
 
-    /// <summary>From <see cref="Start"/> to the last known event, in microseconds.</summary>
+    /// <summary>
+    /// From <see cref="Start"/> to the end, in microseconds, or until then to the last known event. A request ends with
+    /// f + 1 replies, and a view change or checkpoint when a quorum has finished it. Slower replicas finish later.
+    /// </summary>
     public required long DurationUs { get; init; }
+
+    /// <summary>
+    /// When the cluster's <c>RequestTimeout</c> after the end is over, in microseconds after <see cref="Start"/>. A
+    /// message that arrives later stays missing, and its note says when it arrived. Null before the end.
+    /// </summary>
+    public long? LateAfterUs { get; init; }
 
     /// <summary>The number of replicas in the cluster.</summary>
     public required int Replicas { get; init; }
@@ -155,7 +164,7 @@ public sealed record TraceMessageDocument
     public const int Client = -1;
 
     /// <summary>
-    /// A <see cref="Mark"/>: the message was expected between two observed replicas, but never arrived.
+    /// A <see cref="Mark"/>: the message was expected between two observed replicas, but did not arrive in time.
     /// </summary>
     public const string Missing = "missing";
 
@@ -180,8 +189,8 @@ public sealed record TraceMessageDocument
     public const string Unseen = "unseen";
 
     /// <summary>
-    /// How long a message may be in transit before it is marked missing, in microseconds. If it arrives later, it is no
-    /// longer missing.
+    /// How long a message may be in transit before it is marked missing, in microseconds. If it arrives before
+    /// <see cref="TraceDocument.LateAfterUs"/>, it is no longer missing.
     /// </summary>
     internal const long GraceUs = 100_000;
 

@@ -57,10 +57,7 @@ public sealed record TraceSummaryDocument
     /// <summary>When the trace began, in UTC by the silo's clock, with microsecond precision.</summary>
     public required DateTime Start { get; init; }
 
-    /// <summary>
-    /// The microseconds from <see cref="Start"/> to the last known event. Late messages can still increase the
-    /// duration.
-    /// </summary>
+    /// <inheritdoc cref="TraceDocument.DurationUs"/>
     public required long DurationUs { get; init; }
 
     /// <inheritdoc cref="TraceDocument.View"/>

@@ -28,6 +28,7 @@ internal sealed class ProtocolHistory
     private readonly ClusterSize _cluster;
     private readonly ReplicaSet _hosted;
     private readonly IReadOnlyList<string> _services;
+    private readonly TimeSpan _patience;
     private readonly HostClock _clock;
     private readonly ReplicaTimelines?[] _timelines; // by replica; null for replicas of other processes
     private readonly RecentEvents _events = new(EventsKept);
@@ -47,6 +48,7 @@ internal sealed class ProtocolHistory
     {
         _cluster = options.Cluster;
         _services = services;
+        _patience = options.RequestTimeout;
         _clock = new(time);
         _timelines = new ReplicaTimelines?[_cluster.Replicas];
         IsKept = isKept;
@@ -70,7 +72,7 @@ internal sealed class ProtocolHistory
     /// <summary>The number of the newest event; 0 if there is none.</summary>
     public long LastEvent => _events.Last;
 
-    private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds, _services);
+    private DiagramScope Scope => new(_cluster, _hosted, _clock.Now.Microseconds, _services) { Patience = _patience };
 
     /// <summary>Lists the newest traces. A trace is the diagram of one batch, view change or checkpoint.</summary>
     /// <param name="kind">The <see cref="TraceDocument.Kind"/> to list; null for all.</param>

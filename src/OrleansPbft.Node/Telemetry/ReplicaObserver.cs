@@ -106,6 +106,8 @@ internal sealed class ReplicaObserver : ILoopObserver
         _executedBefore = _machine.LastExecuted;
         if (arrival.Input.Kind == InputKind.Request)
             _requests.OnArrived(arrival.Input.Request.Id, arrival.Trace, arrival.At);
+        else if (arrival.Input.Kind is InputKind.ViewChange or InputKind.NewView && arrival.Origin != _id.Index)
+            _maintenance.OnViewMessage(arrival.Input);
         if (TimesSlots)
             _timelines.OnArrived(arrival, _machine.View, _executedBefore);
     }
@@ -376,7 +378,7 @@ internal sealed class ReplicaObserver : ILoopObserver
         _metrics.OnExecuted(_id.Index, what.Requests);
         _requests.OnExecuted(what.Batch);
         if (what.Sequence.Value % _options.CheckpointInterval == 0)
-            _timelines.OnCheckpointTaken(what.Sequence, now);
+            _timelines.OnCheckpointTaken(what.Sequence, what.Batch, now);
     }
 
     /// <summary>

@@ -243,6 +243,45 @@ public sealed class TraceCommandTests(PatientSilo cluster) : IClassFixture<Patie
         );
     }
 
+    /// <summary>A silo that was down reports a trace that begins late. One that was cut off reports a late end.</summary>
+    [Theory]
+    [InlineData(9_000_000, 100)]
+    [InlineData(0, 9_000_100)]
+    public void A_silo_that_has_caught_up_does_not_prolong_a_joined_trace(long startsAt, long lasts)
+    {
+        var commit = new TraceMessageDocument
+        {
+            Kind = "commit",
+            From = 0,
+            To = 3,
+            Mark = TraceMessageDocument.Unseen,
+        };
+        TraceDocument[] reports =
+        [
+            Ended(Told(0, 0, commit with { SentUs = 10 }), 100),
+            Ended(Told(1, 20), 100),
+            Ended(Told(2, 40), 100),
+            Ended(Told(3, startsAt, commit with { ArrivedUs = lasts }), lasts),
+        ];
+
+        var joined = TraceMerge.Join(reports, DateTimeOffset.MaxValue);
+
+        Assert.Equal((120, null), (joined.DurationUs, Assert.Single(joined.Messages).ArrivedUs));
+        Assert.Equal(startsAt > 0 ? [3] : [], joined.Events.Select(static late => late.Replica));
+        Assert.Contains(
+            "complete, 0.120 ms",
+            TraceCommand.Describe(joined, true, Elsewhere).Text,
+            StringComparison.Ordinal
+        );
+
+        static TraceDocument Ended(TraceDocument report, long lasts) =>
+            report with
+            {
+                DurationUs = lasts,
+                LateAfterUs = lasts + 2_000_000,
+            };
+    }
+
     [Fact]
     public void Contradictions_between_silos_are_shown()
     {

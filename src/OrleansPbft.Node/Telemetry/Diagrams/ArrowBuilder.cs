@@ -18,10 +18,16 @@ internal sealed class ArrowBuilder(DiagramScope scope)
 {
     private readonly List<Arrow> _arrows = [];
 
+    public DiagramScope Scope => scope;
+
     public IReadOnlyList<Arrow> All => _arrows;
 
-    public void Add(string kind, int from, int to, long sent, long arrived, string? mark = null, string? note = null) =>
-        _arrows.Add(new(kind, from, to, sent, arrived, mark, note));
+    /// <summary>Adds an arrow, unless it is late.</summary>
+    public void Add(string kind, int from, int to, long sent, long arrived, string? mark = null, string? note = null)
+    {
+        if (Math.Max(sent, arrived) <= scope.LateAfter)
+            _arrows.Add(new(kind, from, to, sent, arrived, mark, note));
+    }
 
     /// <summary>
     /// Adds the arrow for a message between two replicas, and marks the arrow if the message was missing, resent or
@@ -56,19 +62,26 @@ internal sealed class ArrowBuilder(DiagramScope scope)
         if (mayBeUnicast && sentAt == 0)
             (sentAt, resentAt) = (resentAt, 0); // without a broadcast, the copy for this peer was no repetition
         var arrival = receiver?.Peers[from] is { } received && received.View == view ? received : default;
-        if (arrival.At != 0)
+        if (scope.InTime(arrival.At) != 0)
             AddArrived(kind, from, to, sentAt, resentAt, arrival, findLie?.Invoke(arrival), lieMark);
         else
-            AddAwaited(kind, from, to, sentAt, dueAt);
+            AddAwaited(kind, from, to, sentAt, dueAt, lateAt: arrival.At);
     }
 
     /// <summary>
     /// Adds a message that is not known to have arrived. It may be on its way, missing, or not due, or its receiver is
     /// in another process.
     /// </summary>
-    public void AddAwaited(string kind, int from, int to, long sentAt, long dueAt = 0)
+    /// <param name="lateAt">When the message arrived after all; 0 if it has not.</param>
+    public void AddAwaited(string kind, int from, int to, long sentAt, long dueAt = 0, long lateAt = 0)
     {
-        if (!scope.IsHosted(to))
+        var note =
+            lateAt != 0 ? $"it arrived {Describe(lateAt)}"
+            : sentAt > scope.LateAfter ? $"it was sent {Describe(sentAt)}"
+            : sentAt != 0 ? "it never arrived"
+            : "it was never sent";
+        sentAt = scope.InTime(sentAt);
+        if (!scope.IsHosted(to) && to != TraceMessageDocument.Client)
         {
             if (sentAt != 0)
                 Add(kind, from, to, sentAt, 0, TraceMessageDocument.Unseen);
@@ -77,12 +90,13 @@ internal sealed class ArrowBuilder(DiagramScope scope)
 
         if (!scope.IsHosted(from))
             return;
-        if (scope.IsOverdue(sentAt))
-            Add(kind, from, to, sentAt, 0, TraceMessageDocument.Missing, "it never arrived");
+        if (scope.IsOverdue(sentAt != 0 ? sentAt : dueAt))
+            Add(kind, from, to, sentAt, 0, TraceMessageDocument.Missing, note);
         else if (sentAt != 0)
             Add(kind, from, to, sentAt, 0);
-        else if (scope.IsOverdue(dueAt))
-            Add(kind, from, to, 0, 0, TraceMessageDocument.Missing, "it was never sent");
+
+        string Describe(long at) =>
+            FormattableString.Invariant($"late, {(at - scope.EndedAt) / 1e6:0.0} s after the end");
     }
 
     private void AddArrived(

@@ -14,6 +14,7 @@ internal static class CheckpointDiagram
     public static Diagram Draw(DiagramScope scope, long sequence, CheckpointTimeline?[] timelines)
     {
         var known = timelines.OfType<CheckpointTimeline>().ToArray();
+        scope = scope.EndWith(scope.Cluster.Quorum, known.Select(static timeline => timeline.StableAt));
         var agreed = DiagramScope.MostCommon(
             known.Where(static timeline => timeline.StableAt != 0).Select(static timeline => timeline.StableDigest)
         );

@@ -16,7 +16,8 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
     /// <summary>Adds a phase of a replica. Adds nothing if the phase did not begin.</summary>
     public void AddPhase(int replica, string phase, long began, long ended)
     {
-        if (began != 0)
+        ended = scope.InTime(ended);
+        if (scope.InTime(began) != 0)
             _phases.Add((replica, phase, ended == 0 ? began : Math.Min(began, ended), ended));
     }
 
@@ -27,7 +28,8 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
         return head with
         {
             Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
-            DurationUs = end - start,
+            DurationUs = DurationOf(start, end),
+            LateAfterUs = scope.EndedAt == 0 ? null : scope.LateAfter - start,
             Messages =
             [
                 .. Arrows
@@ -58,7 +60,7 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
             Id = head.Id,
             Kind = head.Kind,
             Start = new Instant(start).ToDateTimeOffset().UtcDateTime,
-            DurationUs = end - start,
+            DurationUs = DurationOf(start, end),
             View = head.View,
             Sequence = head.Sequence,
             Requests = head.Requests,
@@ -72,6 +74,9 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
             Title = head.Title,
         };
     }
+
+    private long DurationOf(long start, long last) =>
+        (scope.EndedAt == 0 ? last : Math.Max(start, scope.EndedAt)) - start;
 
     private (long Start, long End) Span()
     {
@@ -122,8 +127,11 @@ internal sealed class Diagram(DiagramScope scope, TraceDocument head)
             or EventKind.Outvoted
             or EventKind.CallAbandoned => head.Kind == TraceDocument.RequestKind && what.Sequence == head.Sequence,
             EventKind.ViewEntered or EventKind.Rotated => head.Kind == TraceDocument.ViewChangeKind
-                && what.View == head.View,
-            EventKind.CheckpointStable => head.Kind == TraceDocument.CheckpointKind && what.Sequence == head.Sequence,
+                && what.View == head.View
+                && what.At <= scope.LateAfter,
+            EventKind.CheckpointStable => head.Kind == TraceDocument.CheckpointKind
+                && what.Sequence == head.Sequence
+                && what.At <= scope.LateAfter,
             _ => false,
         };
 

@@ -10,6 +10,29 @@ namespace OrleansPbft.Node;
 /// <param name="Services">The names of the cluster's services, which name its operations.</param>
 internal sealed record DiagramScope(ClusterSize Cluster, ReplicaSet Hosted, long Now, IReadOnlyList<string> Services)
 {
+    /// <summary>For how long after its end a diagram still takes in what the slower replicas do.</summary>
+    public TimeSpan Patience { get; init; } = TimeSpan.FromSeconds(2);
+
+    /// <summary>When the batch, view change or checkpoint ended; 0 while it is under way.</summary>
+    public long EndedAt { get; private init; }
+
+    /// <summary>What happens after this time belongs to a replica's catching up, and does not change the diagram.</summary>
+    public long LateAfter => EndedAt == 0 ? long.MaxValue : EndedAt + (long)Patience.TotalMicroseconds;
+
+    /// <summary>Ends the diagram when enough replicas, or else all of this process, have finished.</summary>
+    /// <param name="times">When each replica finished; 0 if it has not.</param>
+    public DiagramScope EndWith(int replicas, IEnumerable<long> times) =>
+        this with
+        {
+            EndedAt = times
+                .Where(static at => at != 0)
+                .Order()
+                .ElementAtOrDefault(Math.Min(replicas, Hosted.Count) - 1),
+        };
+
+    /// <summary>Returns the time, or 0 if it is late.</summary>
+    public long InTime(long at) => at > LateAfter ? 0 : at;
+
     /// <summary>Creates a trace of this cluster that has no times, messages, phases or events yet.</summary>
     /// <param name="finished">How many of this process's replicas have finished the batch, view change or checkpoint.</param>
     public TraceDocument BeginTrace(string kind, string id, string title, int finished) =>

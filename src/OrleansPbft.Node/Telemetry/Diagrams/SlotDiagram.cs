@@ -26,13 +26,19 @@ internal sealed class SlotDiagram
         Func<long, ViewTimeline?[]> viewsOf
     )
     {
-        _scope = scope;
+        // The client has its answer with f + 1 replies. A batch without requests has no replies.
+        _scope = scope.EndWith(
+            scope.Cluster.WeakQuorum,
+            slots.Select(static slot =>
+                slot is { ReplyFate: ReplyFate.Sent } ? Math.Max(slot.ExecutedAt, slot.RepliedAt) : 0
+            )
+        );
         _slots = slots;
-        _known = [.. slots.OfType<SlotTimeline>()];
+        _known = [.. slots.OfType<SlotTimeline>().Where(slot => slot.BeganAt <= _scope.LateAfter)];
         _view = FindView();
         _primary = scope.Cluster.PrimaryOf(_view).Index;
         _agreed = FindDigest();
-        Batch = slots.FirstOrDefault(slot => slot is { Requests: not null } && slot.Digest == _agreed);
+        Batch = _known.FirstOrDefault(slot => slot.Requests is not null && slot.Digest == _agreed);
         _requests = new RequestArrival[slots.Length];
         for (var i = 0; Batch is { Requests: > 0 } && i < slots.Length; i++)
         {
@@ -139,7 +145,7 @@ internal sealed class SlotDiagram
     private View FindView()
     {
         var views = _known
-            .Where(static slot => slot.PrePreparedAt != 0 || slot.CommittedAt != 0)
+            .Where(slot => _scope.InTime(slot.PrePreparedAt) != 0 || _scope.InTime(slot.CommittedAt) != 0)
             .Select(static slot => slot.View)
             .ToArray();
         if (views.Length > 0)
@@ -305,7 +311,7 @@ internal sealed class SlotDiagram
         if (proposal.At == 0 && IsDoneBefore(to))
             return;
         var from = proposal.From;
-        if (proposal.At == 0 || from == _primary || (uint)from >= (uint)_slots.Length)
+        if (_scope.InTime(proposal.At) == 0 || from == _primary || (uint)from >= (uint)_slots.Length)
         {
             arrows.AddBetween(
                 "pre-prepare",
@@ -388,22 +394,14 @@ internal sealed class SlotDiagram
         var dueAt = _known.Aggregate(0L, static (first, slot) => DiagramScope.Earlier(first, slot.RepliedAt));
         for (var i = 0; i < _slots.Length; i++)
         {
-            if (_slots[i] is { RepliedAt: not 0 } slot)
+            if (_slots[i] is { } slot && _scope.InTime(slot.RepliedAt) != 0)
             {
                 var (mark, note) = MarkOf(slot, result);
                 arrows.Add("reply", i, TraceMessageDocument.Client, slot.RepliedAt, 0, mark, note);
             }
-            else if (_scope.IsHosted(i) && _scope.IsOverdue(dueAt))
+            else
             {
-                arrows.Add(
-                    "reply",
-                    i,
-                    TraceMessageDocument.Client,
-                    0,
-                    0,
-                    TraceMessageDocument.Missing,
-                    "it was never sent"
-                );
+                arrows.AddAwaited("reply", i, TraceMessageDocument.Client, _slots[i]?.RepliedAt ?? 0, dueAt);
             }
         }
     }

@@ -13,8 +13,9 @@ internal static class ViewChangeDiagram
     public static Diagram Draw(DiagramScope scope, View view, ViewTimeline?[] timelines)
     {
         var known = timelines.OfType<ViewTimeline>().ToArray();
+        scope = scope.EndWith(scope.Cluster.Quorum, known.Select(static timeline => timeline.EnteredAt));
         var primary = scope.Cluster.PrimaryOf(view).Index;
-        var title = TitleOf(scope.Cluster, view, known);
+        var title = TitleOf(scope, view, known);
         var finished = known.Count(static timeline => timeline.EnteredAt != 0);
         var head = scope.BeginTrace(TraceDocument.ViewChangeKind, $"v{view.Number}", title, finished);
         var diagram = new Diagram(scope, head with { View = view.Number, Primary = primary });
@@ -76,6 +77,7 @@ internal static class ViewChangeDiagram
             && own is not null
             && other?.Peers[primary] is { At: not 0 } arrival
             && arrival.From == primary
+            && arrival.At <= arrows.Scope.LateAfter
         )
         {
             arrows.Add("new-view", primary, to, own.Own.At, arrival.At, note: note);
@@ -86,12 +88,13 @@ internal static class ViewChangeDiagram
         }
     }
 
-    private static string TitleOf(ClusterSize cluster, View view, ViewTimeline[] known)
+    private static string TitleOf(DiagramScope scope, View view, ViewTimeline[] known)
     {
+        var cluster = scope.Cluster;
         if (known.All(static timeline => timeline.StartedAt == 0))
             return $"view {view.Number - 1} suspected, but not left so far";
         var suspicions = known
-            .Where(static timeline => timeline.Suspicion.At != 0)
+            .Where(timeline => scope.InTime(timeline.Suspicion.At) != 0)
             .Select(static timeline => (timeline.Suspicion.View, timeline.Suspicion.Cause))
             .ToList();
 

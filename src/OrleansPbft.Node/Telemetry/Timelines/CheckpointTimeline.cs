@@ -12,6 +12,9 @@ internal sealed class CheckpointTimeline(int replicas) : Timeline
     /// <summary>When the replica reached the checkpoint.</summary>
     public long TakenAt { get; set; }
 
+    /// <summary>If the checkpoint becomes stable after this time, the replica is catching up.</summary>
+    public long DueAt { get; set; }
+
     /// <summary>When the checkpoint became stable here.</summary>
     public long StableAt { get; set; }
 

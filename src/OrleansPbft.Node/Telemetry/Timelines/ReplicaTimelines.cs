@@ -33,6 +33,7 @@ internal sealed class ReplicaTimelines
 
     private readonly ClusterSize _cluster;
     private readonly int _checkpointInterval;
+    private readonly TimeSpan _requestTimeout;
     private readonly ActivitySource _source;
 
     // Guarded by _gate, as are all fields below.
@@ -55,6 +56,7 @@ internal sealed class ReplicaTimelines
         Replica = replica;
         _cluster = options.Cluster;
         _checkpointInterval = options.CheckpointInterval;
+        _requestTimeout = options.RequestTimeout;
         _source = PbftTelemetry.SourceOf(replica);
         var replicas = forDiagrams ? _cluster.Replicas : 0;
         _slots = new(SlotsKept, 1, () => new(replicas));
@@ -278,22 +280,23 @@ internal sealed class ReplicaTimelines
     }
 
     /// <summary>Records that the replica reached a checkpoint.</summary>
-    public void OnCheckpointTaken(SequenceNumber sequence, Instant now)
+    public void OnCheckpointTaken(SequenceNumber sequence, Batch? batch, Instant now)
     {
         lock (_gate)
         {
             if (_checkpoints.At(sequence.Value, sequence.Value) is not { TakenAt: 0 } checkpoint)
                 return;
-            checkpoint.TakenAt = now.Microseconds;
+            (checkpoint.TakenAt, checkpoint.DueAt) = (now.Microseconds, DueAtOf(batch, now));
             checkpoint.Touch(now.Microseconds);
         }
     }
 
     /// <summary>Records that a checkpoint became stable.</summary>
     /// <returns>
-    /// When the replica took the checkpoint; null if it has not taken it, or if the checkpoint was already stable.
+    /// When the replica took the checkpoint, and whether it was catching up; null if it has not taken it, or if the
+    /// checkpoint was already stable.
     /// </returns>
-    public Instant? OnCheckpointStable(in ProtocolEvent what, Instant now)
+    public (Instant Taken, bool IsLate)? OnCheckpointStable(in ProtocolEvent what, Instant now)
     {
         lock (_gate)
         {
@@ -304,7 +307,7 @@ internal sealed class ReplicaTimelines
                 return null;
             (checkpoint.StableAt, checkpoint.StableDigest) = (now.Microseconds, DigestStart.Of(what.Digest));
             checkpoint.Touch(now.Microseconds);
-            return checkpoint.TakenAt == 0 ? null : new(checkpoint.TakenAt);
+            return checkpoint.TakenAt == 0 ? null : (new(checkpoint.TakenAt), now.Microseconds > checkpoint.DueAt);
         }
     }
 
@@ -394,8 +397,18 @@ internal sealed class ReplicaTimelines
         if (_slots.At(proposal.Sequence.Value, _executed, isOwn: true) is not { } slot)
             return false;
         if (slot.OnProposed(_view, trace, at) && trace.IsSampled() && _source.HasListeners() && _budget.TryTake(at))
-            slot.Trace = trace;
+            (slot.Trace, slot.TraceDueAt) = (trace, DueAtOf(proposal.Batch, new(at)));
         return true;
+    }
+
+    /// <summary>
+    /// When the other replicas have either finished a batch that is here now, or have changed the view. A trial comes
+    /// between the batch's time and its proposal.
+    /// </summary>
+    private long DueAtOf(Batch? batch, Instant now)
+    {
+        var proposed = batch?.Timestamp.Plus(batch.Outcome is null ? TimeSpan.Zero : TimeLimits.LongestJob) ?? now;
+        return Instant.Min(proposed, now).Plus(_requestTimeout).Microseconds;
     }
 
     private void OnExecuted(SlotTimeline slot, Batch batch, long at)

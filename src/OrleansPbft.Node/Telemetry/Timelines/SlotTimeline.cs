@@ -74,6 +74,9 @@ internal sealed class SlotTimeline(int replicas) : Timeline
     /// </summary>
     public ActivityContext Trace { get; set; }
 
+    /// <summary>If the slot has not committed by this time, the replica is catching up, and leaves <see cref="Trace"/>.</summary>
+    public long TraceDueAt { get; set; }
+
     /// <summary>
     /// True if the slot was executed in a view before the given view, whose messages are then not recorded.
     /// </summary>
@@ -110,6 +113,8 @@ internal sealed class SlotTimeline(int replicas) : Timeline
         else if (execution != default)
             ended = Math.Max(began, Math.Min(now, execution.Began));
 
+        if (what.Kind != ProtocolEventKind.Executed && ended > TraceDueAt)
+            Trace = default;
         if (what.Kind != ProtocolEventKind.Prepared)
             Digest = DigestStart.Of(what.Digest);
         switch (what.Kind)

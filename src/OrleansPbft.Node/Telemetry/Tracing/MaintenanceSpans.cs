@@ -10,7 +10,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// The spans of checkpoints are sampled, and all other spans are always recorded. All replicas share one trace for each
-/// view change or checkpoint, because they compute the same trace id.
+/// view change or checkpoint, because they compute the same trace id. A replica that is catching up uses a trace of its
+/// own, so that the shared trace keeps its duration.
 /// </remarks>
 internal sealed class MaintenanceSpans(
     ReplicaTimelines timelines,
@@ -22,6 +23,8 @@ internal sealed class MaintenanceSpans(
     private readonly ReplicaId _replica = timelines.Replica;
     private readonly ActivitySource _source = PbftTelemetry.SourceOf(timelines.Replica);
     private (ViewTimeline Timeline, List<ActivityLink> Delayed)? _viewChange; // null if no view change is under way
+    private View _announced; // the latest view for which a peer's VIEW-CHANGE has arrived
+    private View? _missed; // the view whose NEW-VIEW has arrived without any of those
     private PendingSpan? _transfer;
     private bool _isDiverged; // the state differs from a quorum's, and no state transfer has begun yet
 
@@ -37,6 +40,15 @@ internal sealed class MaintenanceSpans(
                 (PbftTelemetry.Sequence, lastExecuted.Value),
                 ("pbft.checkpoint", stableCheckpoint.Value)
             );
+    }
+
+    /// <summary>Notes a peer's VIEW-CHANGE or NEW-VIEW. Once peers are in a view, they resend only its NEW-VIEW.</summary>
+    public void OnViewMessage(in Input message)
+    {
+        if (message.Kind == InputKind.ViewChange)
+            _announced = message.ViewChange.View;
+        else if (message.NewView.View > _announced)
+            _missed = message.NewView.View;
     }
 
     /// <summary>Handles an event of the protocol.</summary>
@@ -77,7 +89,7 @@ internal sealed class MaintenanceSpans(
 
     private void OnStable(in ProtocolEvent what, Instant now)
     {
-        if (timelines.OnCheckpointStable(what, now) is not { } taken)
+        if (timelines.OnCheckpointStable(what, now) is not var (taken, isLate))
             return;
         metrics.OnCheckpoint(_replica.Index, now.Since(taken));
         if (!_source.HasListeners())
@@ -86,7 +98,7 @@ internal sealed class MaintenanceSpans(
         if (!TraceSampling.IsChosen(trace))
             return;
         new PendingSpan(_replica, SpanNames.Checkpoint, taken, cause: null, []).Write(
-            TraceSampling.RootOf(trace),
+            isLate ? TraceSampling.Always() : TraceSampling.RootOf(trace),
             now,
             (PbftTelemetry.Sequence, what.Sequence.Value),
             (PbftTelemetry.Digest, what.Digest.ToString())
@@ -151,7 +163,9 @@ internal sealed class MaintenanceSpans(
         if (change.Timeline is { StartedAt: not 0, Suspicion: { At: not 0 } suspicion })
             span.Add("suspected", new(suspicion.At), (PbftTelemetry.View, suspicion.View));
         span.Write(
-            TraceSampling.RootOf(TraceIds.Of(cluster, SpanNames.ViewChange, view)),
+            view == _missed?.Number
+                ? TraceSampling.Always()
+                : TraceSampling.RootOf(TraceIds.Of(cluster, SpanNames.ViewChange, view)),
             now,
             [(PbftTelemetry.View, view), .. tags]
         );

@@ -49,7 +49,9 @@ public sealed class DiagramTests
                 trace.Phases.Where(phase => phase.Replica == replica).Select(static phase => phase.Phase)
             )
         );
-        Assert.All(trace.Phases, phase => Assert.InRange(phase.EndedUs!.Value, phase.BeganUs, trace.DurationUs));
+        Assert.All(trace.Phases, static phase => Assert.True(phase.EndedUs >= phase.BeganUs));
+        var replies = trace.Messages.Where(static message => message.Kind == "reply");
+        Assert.Equal(replies.ElementAt(trace.Tolerated).SentUs, trace.DurationUs);
         var times = trace.Messages.Select(static message => message.SentUs ?? message.ArrivedUs).ToArray();
         Assert.Equal(times.Order(), times);
     }

@@ -93,6 +93,29 @@ public sealed class MaintenanceTraceTests : IDisposable
     }
 
     [Fact]
+    [Trait("Category", "Nightly")]
+    public async Task A_healed_primary_adds_no_spans_to_the_traces_that_it_has_missed()
+    {
+        await using var silo = await TestSilo.StartAsync(configure: static options =>
+        {
+            options.FaultInjection.Enabled = true;
+            options.Protocol = options.Protocol with { ViewChangeTimeout = options.Protocol.MaxViewChangeTimeout };
+        });
+        var (session, client, primary) = (silo.Connect(), RecordedContext(), silo.Grains.GetGrain<IReplicaGrain>(0));
+        await primary.SetFault("crash");
+        session.Trace = client;
+        await session.SubmitAsync([1]);
+
+        await primary.SetFault(null);
+        await silo.Converge(silo.Cluster.Options.Cluster.All);
+
+        var own = _spans.Where(static span => span.GetTagItem("pbft.replica") is 0).ToArray();
+        var change = Assert.Single(own, static span => span.OperationName == "view-change");
+        Assert.DoesNotContain(Others("view-change"), span => span.TraceId == change.TraceId);
+        Assert.DoesNotContain(own, span => span.TraceId == client.TraceId);
+    }
+
+    [Fact]
     public async Task A_checkpoint_has_one_trace_at_all_replicas()
     {
         await using var silo = await TestSilo.StartAsync(configure: static options =>

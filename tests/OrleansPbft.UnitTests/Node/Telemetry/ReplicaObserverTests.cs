@@ -165,6 +165,36 @@ public sealed class ReplicaObserverTests : IDisposable
         );
     }
 
+    /// <summary>The request's time-out is 2 s. A paused process reads the proposal late, and a cut link delays the votes.</summary>
+    [Theory]
+    [InlineData(100, 1_900_000, "pre-prepare commit execute")]
+    [InlineData(100, 9_000_000, "pre-prepare")]
+    [InlineData(9_000_000, 9_000_100, "")]
+    public void A_replica_that_catches_up_adds_no_spans_to_an_old_trace(long proposedAt, long committedAt, string spans)
+    {
+        var trace = ObservedReplica.NewTraceParent(ActivityTraceId.CreateRandom());
+        _replica.Propose(new(new(0), new(5), Batch, new(0)), trace, proposedAt);
+
+        _replica.ReportEvent(ProtocolEventKind.PrePrepared, proposedAt + 50, sequence: 5);
+        _replica.ReportEvent(ProtocolEventKind.Committed, committedAt, sequence: 5);
+        _replica.ReportEvent(ProtocolEventKind.Executed, committedAt, sequence: 5);
+
+        Assert.Equal(spans, string.Join(' ', _replica.Spans.Select(static span => span.OperationName)));
+    }
+
+    [Theory]
+    [InlineData(100, true)]
+    [InlineData(9_000_000, false)]
+    public void A_replica_that_catches_up_has_its_own_trace_of_a_checkpoint(long executedAt, bool isShared)
+    {
+        TraceSampling.Ratio = 1;
+
+        _replica.ReportEvent(ProtocolEventKind.Executed, executedAt, sequence: 8, batch: Batch);
+        _replica.ReportEvent(ProtocolEventKind.CheckpointStable, executedAt + 50, sequence: 8);
+
+        Assert.Equal(isShared, _replica.Span.TraceId == TraceIds.Of(ObservedReplica.Cluster, "checkpoint", 8));
+    }
+
     [Fact]
     public void A_later_suspect_is_not_recorded_as_sent_again()
     {

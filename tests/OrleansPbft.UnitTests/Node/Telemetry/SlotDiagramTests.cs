@@ -35,6 +35,59 @@ public sealed class SlotDiagramTests
     }
 
     [Fact]
+    public void A_request_ends_with_the_reply_that_gives_the_client_its_answer()
+    {
+        var slots = Agreed();
+        for (var i = 0; i < 4; i++)
+            slots[i].RepliedAt = T + 1_000 + (1_000 * i);
+        slots[0].ReplyFate = ReplyFate.Withheld;
+
+        Assert.Equal(3_000, Draw(slots).DurationUs);
+    }
+
+    /// <summary>In a later view, the replica also votes for the slot's re-proposal, which the others do not record.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void A_replica_that_catches_up_changes_only_the_notes_of_its_missing_messages(long view)
+    {
+        const long Healed = T + 9_000_000;
+        var slots = Agreed();
+        slots[3].Reuse(N);
+        for (var i = 0; i < 3; i++)
+            (slots[i].Prepares.Peers[3], slots[i].Commits.Peers[3]) = (default, default);
+        var before = Draw(slots);
+
+        var late = slots[3];
+        late.Touch(Healed);
+        late.Proposals.Peers[0].OnArrived(Healed, view, A, from: 1);
+        late.Prepares.Own.OnSent(Healed, view, A);
+        for (var i = 0; i < 3; i++)
+        {
+            slots[i].Commits.Peers[3].ResentAt = Healed;
+            slots[i].Prepares.Peers[3].OnArrived(Healed, view, A, from: 3);
+            late.Commits.Peers[i].OnArrived(Healed, view, A, from: i);
+        }
+
+        (late.View, late.Digest, late.PrePreparedAt, late.CommittedAt) = (view, A, Healed, Healed);
+        (late.ExecutedAt, late.RepliedAt) = (Healed, Healed);
+        var after = Draw(slots);
+
+        Assert.Equal(13, before.Messages.Count(static message => message.Mark == TraceMessageDocument.Missing));
+        Assert.Equal((600, before.Title, before.Start), (after.DurationUs, after.Title, after.Start));
+        Assert.Equal(before.Phases, after.Phases);
+        Assert.Equal(
+            before.Messages.Select(static message => message with { Note = null }),
+            after.Messages.Select(static message => message with { Note = null })
+        );
+        Assert.Equal("it was sent late, 9.0 s after the end", Arrow(after, "reply", 3, -1).Note);
+        Assert.Equal(
+            view == 0 ? "it arrived late, 9.0 s after the end" : "it never arrived",
+            Arrow(after, "commit", 1, 3).Note
+        );
+    }
+
+    [Fact]
     public void A_vote_that_arrived_after_a_resend_is_drawn_from_the_resend()
     {
         var slots = Agreed();
@@ -259,7 +312,7 @@ public sealed class SlotDiagramTests
             default,
             default
         );
-        slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, Now);
+        slots[0].OnPhaseEnded(new() { Kind = ProtocolEventKind.Executed, Batch = batch }, default, T + 560);
         slots[0].Digest = A;
 
         var trace = Draw(slots);
