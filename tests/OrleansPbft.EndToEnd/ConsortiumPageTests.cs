@@ -38,16 +38,126 @@ public sealed class ConsortiumPageTests(BrowserFixture browser)
     }
 
     [Fact]
+    public async Task One_intention_is_one_payment_and_nothing_is_shown_under_another_name()
+    {
+        await using var sample = StartSample(Federation.FreePorts().HttpPort);
+        var address = new Uri((await sample.LineAsync("The market is at")).Split(' ')[^1]);
+        await using var window = await browser.OpenAsync(address, isLive: false);
+        _page = window.Page;
+
+        await CheckRepeatedClicksAsync();
+        await CheckOlderPaymentsAsync();
+        await CheckOfflineAsync();
+    }
+
+    [Fact]
+    public async Task The_planned_rotations_of_a_market_with_pauses_are_no_warnings()
+    {
+        var silo = new Uri($"http://127.0.0.1:{Federation.FreePorts().HttpPort}");
+        // Only a failure reaches these time-outs, however slow the machine is.
+        await using var sample = StartSample(
+            silo.Port,
+            ("Pbft__PrimaryTerm", "00:00:01"),
+            ("Pbft__RequestTimeout", $"{SafetyNet.Limit}"),
+            ("Pbft__ViewChangeTimeout", "00:00:30")
+        );
+        await using var market = await browser.OpenAsync(
+            new((await sample.LineAsync("The market is at")).Split(' ')[^1]),
+            isLive: false
+        );
+        await using var dashboard = await browser.OpenAsync(silo);
+        _page = market.Page;
+        var rotations = dashboard.Events.Filter(new() { HasText = "in the planned rotation" });
+
+        await Poll.UntilNoneAsync(async () =>
+        {
+            await Button("Refresh").ClickAsync();
+            await Task.Delay(500, TestContext.Current.CancellationToken); // longer than progress counts as recent
+            return await rotations.CountAsync() >= 4 * 12 ? null : "too few rotations";
+        });
+
+        Assert.Empty(await dashboard.Page.Locator("#event-list [data-severity=warning]").AllTextContentsAsync());
+    }
+
+    [Fact]
     public Task Without_npm_the_sample_says_what_to_install() =>
         ProgramProcess.Start("Consortium", [], ("PATH", "nowhere")).AssertRefusesAsync(1, "needs Node.js");
 
-    internal static ProgramProcess StartSample(int dashboardPort)
+    internal static ProgramProcess StartSample(int dashboardPort, params (string Name, string Value)[] environment)
     {
         Requires.Program("npm");
         return ProgramProcess.Start(
             "Consortium",
-            ["--urls", "http://127.0.0.1:0", "--dashboard", $"http://127.0.0.1:{dashboardPort}"]
+            ["--urls", "http://127.0.0.1:0", "--dashboard", $"http://127.0.0.1:{dashboardPort}"],
+            environment
         );
+    }
+
+    private async Task CheckRepeatedClicksAsync()
+    {
+        await _page.GetByLabel("Amount").FillAsync("10.0");
+        await ClickAsync("Pay", "Done: ada@gallery pays 10 coins");
+        await Button("Pay").ClickAsync();
+        await Button("New call").ClickAsync();
+        await Expect(Balance).ToHaveTextAsync("990 coins");
+        await Expect(_page.Locator("#activity article")).ToHaveCountAsync(1);
+        await Button("Pay").ClickAsync();
+        await Expect(Balance).ToHaveTextAsync("980 coins");
+
+        await SwitchAsync("NoReceipt");
+        await _page.GetByLabel("Amount").FillAsync("1");
+        await ClickAsync("Pay", "Unknown: ada@gallery pays 1 coin to");
+        await SwitchAsync("None");
+        await ClickAsync("Pay", "Done: ada@gallery pays 1 coin to");
+        await Expect(Balance).ToHaveTextAsync("979 coins");
+        await DashboardPage.SaveWideAndNarrowAsync(_page, "consortium-paid");
+
+        // The second half of this double click meets the button of the next asset.
+        await Expect(_page.Locator("#assets b")).ToHaveCountAsync(2);
+        await Button("Give to").First.ClickAsync();
+        await Expect(_page.Locator("#assets b")).ToHaveCountAsync(1);
+        await Expect(Button("Give to")).ToBeEnabledAsync();
+        await Button("Give to").HoverAsync();
+        await _page.Mouse.DownAsync(new() { ClickCount = 2 });
+        await _page.Mouse.UpAsync(new() { ClickCount = 2 });
+        await Button("Refresh").ClickAsync();
+        await Expect(_page.Locator("#activity article")).ToHaveCountAsync(4);
+    }
+
+    private async Task CheckOlderPaymentsAsync()
+    {
+        await Expect(Button("Prove")).ToHaveCountAsync(3);
+        await Button("Show older").ClickAsync();
+        await Expect(_page.Locator("#payments article").Last).ToContainTextAsync("4,000 coins from the mint");
+        await Expect(Button("Show older")).ToHaveCountAsync(0);
+    }
+
+    private async Task CheckOfflineAsync()
+    {
+        await _page.Context.SetOfflineAsync(true);
+        foreach (var (label, part) in new[] { ("Account of", "#payments"), ("Owned by", "#assets") })
+        {
+            await _page.GetByLabel(label).SelectOptionAsync("sam@gallery");
+            await Expect(_page.Locator(part)).ToHaveTextAsync(Unproven);
+            await Expect(Balance).ToHaveTextAsync(Unproven);
+        }
+
+        foreach (
+            var (select, chosen, kept) in new[]
+            {
+                ("#person", "bob@bank", "ada@gallery"),
+                ("#lie", "NoReceipt", "None"),
+            }
+        )
+        {
+            await _page.Locator(select).SelectOptionAsync(chosen);
+            await Expect(_page.Locator("#problem")).Not.ToBeEmptyAsync();
+            await Expect(_page.Locator(select)).ToHaveValueAsync(kept);
+        }
+
+        await _page.Context.SetOfflineAsync(false);
+        await BecomeAsync("bob@bank");
+        await ClickAsync("Pay", "Done: bob@bank pays");
     }
 
     private async Task CheckKeyAsync()

@@ -1,5 +1,5 @@
 // Sends calls, and records what their receipts prove. Nothing here knows whether the server was told to lie.
-import { CallExpiredError, CallFailedError, OutcomeUnknownError, VerificationError } from 'orleanspbft';
+import { CallExpiredError, CallFailedError, OutcomeUnknownError, RelayError, VerificationError } from 'orleanspbft';
 import { cluster, signIn } from './users.js';
 
 const storageKey = `${cluster.id}/unresolved`;
@@ -9,7 +9,7 @@ export const activity = JSON.parse(sessionStorage.getItem(storageKey)) ?? [];
 
 export const isUnresolved = (entry) => entry.token !== undefined && entry.receipt === undefined;
 
-/** Sends a signed write, and returns whether it is proven to have succeeded. */
+/** Sends a signed write, and returns its entry of the activity. */
 export function write(user, title, token) {
   const entry = { user, title, token, verdict: 'Unknown', detail: 'No answer has arrived.' };
   activity.unshift(entry);
@@ -28,7 +28,7 @@ export async function send(entry) {
     Object.assign(entry, judge(error));
   }
   saveUnresolved();
-  return entry.verdict === 'Done';
+  return entry;
 }
 
 /** Returns the proven value of a read, or else undefined. */
@@ -46,6 +46,7 @@ function judge(error) {
   // This page signs each id only once, so an expired token settles its call.
   if (error instanceof CallExpiredError)
     return { verdict: 'Refused', detail: 'The call expired before it ran.', receipt: error.receipt.text };
+  if (error instanceof RelayError) return { verdict: 'Unknown', detail: `Nothing is proven. ${error.message}` };
   if (!(error instanceof OutcomeUnknownError)) throw error;
   // A false receipt is a lie. A missing one may be just an outage.
   return error.cause instanceof VerificationError

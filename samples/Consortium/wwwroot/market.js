@@ -5,13 +5,14 @@ import { article, bold, byId, element, fetchText, note, row } from './dom.js';
 import { cluster, people, signIn } from './users.js';
 
 const secondsToReveal = 600;
+const entriesInPage = 20;
 
 let me;
+let lie;
 let historyOf = 'rug';
 
 const coin = () => me.client.grain('Token', 'coin');
 const account = (name = me.name) => me.client.grain('Account', name);
-const shownAccount = () => account(byId('holder').value);
 const catalog = () => me.client.grain('Catalog', 'all');
 const asset = (id) => me.client.grain('Asset', id);
 const auction = (id) => me.client.grain('Auction', id);
@@ -19,7 +20,7 @@ const auction = (id) => me.client.grain('Auction', id);
 const call = async (title, grain, method, args) =>
   write(me.name, `${me.name} ${title}`, await grain.sign(method, args));
 
-const coins = (amount) => `${BigInt(amount).toLocaleString('en')} coins`;
+const coins = (amount) => `${BigInt(amount).toLocaleString('en')} ${BigInt(amount) === 1n ? 'coin' : 'coins'}`;
 const clock = (time) => new Date(time).toLocaleTimeString();
 const button = (text, action) => element('button', { type: 'button', onclick: () => act(action) }, text);
 const optionsOf = (persons) => persons.map(({ name }) => new Option(name));
@@ -28,18 +29,13 @@ const others = () => traders.filter(({ name }) => name !== me.name);
 
 // Money
 
-onSubmit(byId('pay'), ({ to, amount }) =>
-  call(`pays ${coins(amount)} to ${to}`, shownAccount(), 'Pay', { to, amount }),
+onSubmit(byId('pay'), ({ holder, to, amount }) =>
+  call(`pays ${coins(amount)} to ${to}`, account(holder), 'Pay', { to, amount }),
 );
 onSubmit(byId('mint'), ({ amount }) => call(`proposes ${coins(amount)}`, coin(), 'ProposeMint', { amount }));
 
-function paymentsView({ key, entries, last, isComplete }) {
-  const extent = isComplete ? '' : article(note(`From the newest ${entries.length} of ${last} entries.`));
-  return [...entries.map((entry) => paymentView(key, entry)), extent];
-}
-
 /** The replicas wrote these events, so they say what was paid, however the payer spelt the call. */
-function paymentView(key, { number, events }) {
+function paymentView({ number, events }, key) {
   const moved = events.find(({ name }) => name === 'Moved')?.data;
   if (!moved) return '';
   const text = `${coins(moved.amount)} from ${moved.from ?? 'the mint'} to ${moved.to ?? 'nobody'}`;
@@ -59,8 +55,8 @@ function proposalView({ proposer, number, amount }) {
 
 // Assets
 
-onSubmit(byId('register'), ({ asset: id, colour, size, value }) => {
-  const facts = { colour, size: Number(size), owner: byId('owner').value, value };
+onSubmit(byId('register'), ({ asset: id, colour, size, owner, value }) => {
+  const facts = { colour, size: Number(size), owner, value };
   return call(`registers the ${id}`, asset(id), 'Create', { facts });
 });
 
@@ -78,13 +74,13 @@ function assetView({ id, facts }) {
   const to = element('select', { ariaLabel: 'New owner' }, ...optionsOf(others()));
   const give = () => call(`gives the ${id} to ${to.value}`, asset(id), 'Give', { to: to.value });
   const sell = () => call(`offers the ${id}`, auction(watch(crypto.randomUUID())), 'Open', { asset: `Asset/${id}` });
-  const showHistory = () => (historyOf = id);
+  const choose = () => (historyOf = id);
   const forOwner = facts.owner === me.name ? [button('Sell', sell), button('Give to', give), to] : [];
   return article(
     swatch,
     bold(id),
     note(`${facts.colour}, ${facts.size} cm, valued at ${coins(facts.value)}`),
-    row(button('History', showHistory), ...forOwner),
+    row(button('History', choose), ...forOwner),
   );
 }
 
@@ -120,7 +116,7 @@ async function bid(id, price) {
   const salt = Commitment.newSalt();
   const seal = await Commitment.create({ salt, grain: `Auction/${id}`, committer: me.name, value: price });
   localStorage.setItem(seal, JSON.stringify({ price, salt })); // without these, the bid stays sealed
-  await call('makes a sealed bid', auction(watch(id)), 'Bid', { seal });
+  return call('makes a sealed bid', auction(watch(id)), 'Bid', { seal });
 }
 
 /** Both calls disclose the price. So the page offers this only once a receipt has proven that the bidding is closed. */
@@ -131,8 +127,8 @@ async function reveal(id, seal) {
   const spender = `Auction/${id}`;
   const { value: current } = await account().read('Allowance', { spender });
   const allowance = { spender, current, amount: price };
-  if (await call(`lets the auction collect ${coins(price)}`, account(), 'Approve', allowance))
-    await call(`reveals a bid of ${coins(price)}`, auction(id), 'Reveal', { price, salt });
+  const { verdict } = await call(`lets the auction collect ${coins(price)}`, account(), 'Approve', allowance);
+  if (verdict === 'Done') await call(`reveals a bid of ${coins(price)}`, auction(id), 'Reveal', { price, salt });
 }
 
 function auctionView(standing) {
@@ -167,7 +163,7 @@ function bidderControls({ id, bids, outcome }) {
   const input = element('input', { name: 'price', type: 'number', min: 1, required: true });
   const submit = element('button', { className: 'primary' }, 'Bid');
   const form = element('form', { className: 'row' }, element('label', {}, 'Price', input), submit);
-  onSubmit(form, ({ price }) => bid(id, String(BigInt(price)))); // the grain hashes 7, and not 007
+  onSubmit(form, ({ price }) => bid(id, price));
   return form;
 }
 
@@ -187,22 +183,47 @@ function activityView(entry) {
   );
 }
 
-/** Fills a part of the page with a proven value, and never with any other. */
-async function show(part, reading, view) {
-  const value = await read(`${me.name} reads the ${part}`, reading);
+/**
+ * Fills a part of the page with a proven value, and never with any other. What the part has shown for another person or
+ * subject disappears at once, because the read may be slow, or fail.
+ * @param load Gets how many more pages the user has asked for.
+ */
+async function show(id, subject, load, view) {
+  const part = byId(id);
+  if (part.dataset.of !== `${me.name} ${subject}`) {
+    Object.assign(part.dataset, { of: `${me.name} ${subject}`, morePages: 0 });
+    part.replaceChildren(element('span', { className: 'note' }, 'Reading…'));
+  }
+  const value = await read(`${me.name} reads the ${id}`, load(Number(part.dataset.morePages)));
   const unproven = element('span', { className: 'unproven' }, 'Not shown, because no receipt proves it.');
-  byId(part).replaceChildren(...(value === undefined ? [unproven] : view(value)));
+  part.replaceChildren(...(value === undefined ? [unproven] : view(value)));
+}
+
+/** Shows the newest entries of a grain's history, and offers the older ones. Each page has its own receipt. */
+function showHistory(id, type, key, limit, entryView) {
+  const grain = me.client.grain(type, key);
+  const load = async (morePages) => {
+    const pages = [(await grain.history({ limit })).value];
+    while (pages.length <= morePages && pages.at(-1).next !== undefined)
+      pages.push((await grain.history({ limit: entriesInPage, after: pages.at(-1).next })).value);
+    return { value: pages };
+  };
+  return show(id, key, load, (pages) => [
+    ...pages.flatMap(({ entries }) => entries).map((entry) => entryView(entry, key)),
+    pages.at(-1).next === undefined ? '' : article(button('Show older', () => byId(id).dataset.morePages++)),
+  ]);
 }
 
 function refresh() {
+  const [holder, owner] = [byId('holder').value, byId('owner').value];
   byId('history-title').textContent = `History of the ${historyOf}`;
   return Promise.all([
-    show('balance', shownAccount().read('Balance'), (balance) => [bold(coins(balance))]),
-    show('payments', shownAccount().history({ limit: 3 }), paymentsView),
-    show('proposals', coin().read('Proposals'), (proposals) => proposals.map(proposalView)),
-    show('auctions', readAuctions(), (auctions) => auctions.map(auctionView)),
-    show('assets', catalog().read('Find', { field: 'owner', value: byId('owner').value, limit: 50 }), assetsView),
-    show('history', asset(historyOf).history(), ({ entries }) => entries.map(historyView)),
+    show('balance', holder, () => account(holder).read('Balance'), (balance) => [bold(coins(balance))]),
+    showHistory('payments', 'Account', holder, 3, paymentView),
+    show('proposals', '', () => coin().read('Proposals'), (proposals) => proposals.map(proposalView)),
+    show('auctions', '', readAuctions, (auctions) => auctions.map(auctionView)),
+    show('assets', owner, () => catalog().read('Find', { field: 'owner', value: owner, limit: 50 }), assetsView),
+    showHistory('history', 'Asset', historyOf, entriesInPage, historyView),
   ]);
 }
 
@@ -223,16 +244,59 @@ async function act(action) {
   focused.focus({ preventScroll: true });
 }
 
+/**
+ * Makes a form send its call once, until a field changes or the user asks for a new call.
+ * @param action Gets the fields, and returns the call's entry of the activity.
+ */
 function onSubmit(form, action) {
+  let last;
+  const renew = () => {
+    last = undefined;
+    reminder.remove();
+  };
+  const reminder = note('This call runs only once, however often you click. ', button('New call', renew));
+  reminder.classList.add('reminder');
   form.onsubmit = (event) => {
     event.preventDefault();
-    const fields = Object.fromEntries(new FormData(form));
-    act(() => action(fields));
+    const data = new FormData(form); // before `act` disables the fields
+    act(async () => {
+      const fields = Object.fromEntries(data);
+      for (const { name } of form.querySelectorAll('[type=number]')) fields[name] = toDigits(fields[name]);
+      const intention = JSON.stringify([me.name, fields]);
+      if (last?.intention !== intention) last = { intention, entry: await action(fields) };
+      else if (isUnresolved(last.entry)) await send(last.entry);
+      if (last.entry.verdict === 'Refused') renew();
+      else form.append(reminder);
+    });
   };
 }
 
-async function changePerson() {
-  me = await signIn(byId('person').value);
+/** A field for whole numbers also accepts 007, 10.0 and 1e3. The grains parse and hash only the plain digits. */
+function toDigits(text) {
+  if (/^\d+$/.test(text)) return String(BigInt(text));
+  if (!Number.isSafeInteger(Number(text))) throw new Error(`Write ${text} as a whole number, with digits only.`);
+  return String(Number(text));
+}
+
+/** A selector names what is in force. So it shows a choice only once that has taken effect. */
+function onChoice(select, current, change) {
+  select.onchange = () => {
+    const chosen = select.value;
+    select.value = current() ?? chosen;
+    act(async () => {
+      await change(chosen);
+      select.value = chosen;
+    });
+  };
+}
+
+async function changeLie(chosen) {
+  await fetchText(`/lie/${chosen}`, { method: 'PUT' });
+  lie = chosen;
+}
+
+async function changePerson(chosen = byId('person').value) {
+  me = await signIn(chosen);
   byId('identity').replaceChildren(
     `Roles: ${me.roles.join(', ') || 'none'}.`,
     element('br'),
@@ -246,9 +310,16 @@ async function changePerson() {
 byId('person').append(...optionsOf(people));
 byId('owner').append(...optionsOf(traders));
 byId('holder').append(...optionsOf(traders));
-byId('person').onchange = () => act(changePerson);
+onChoice(byId('person'), () => me?.name, changePerson);
+onChoice(byId('lie'), () => lie, changeLie);
 byId('owner').onchange = byId('holder').onchange = () => act();
-byId('refresh').onclick = () => act();
-byId('lie').onchange = () => act(() => fetchText(`/lie/${byId('lie').value}`, { method: 'PUT' }));
-byId('lie').value = await fetchText('/lie');
+byId('refresh').onclick = () => act(me ? undefined : changePerson);
+byId('controls').oninput = () => document.querySelectorAll('.reminder').forEach((reminder) => reminder.remove());
+// The first half of a double click may have moved another asset's button under the pointer.
+byId('controls').addEventListener('click', (event) => {
+  if (event.detail < 2 || !event.target.matches('button')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
+byId('lie').value = lie = await fetchText('/lie');
 await act(changePerson);
