@@ -33,6 +33,8 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await CheckHostileValuesAsync();
         await CheckConsoleAsync();
         await CheckSearchAsync();
+        await CheckSearchByDateAsync();
+        await CheckUserWithOwnKeyAsync();
         await CheckOrganisationsAsync();
         Assert.All(dashboard.Complaints, static complaint =>
             Assert.Contains("403", complaint, StringComparison.Ordinal)
@@ -173,6 +175,43 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Keys.ClickAsync();
         await Expect(Page.Locator("#grain-state")).ToContainTextAsync("sam@gallery");
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-search");
+    }
+
+    private async Task CheckSearchByDateAsync()
+    {
+        await Page.GetByLabel("Grain type").SelectOptionAsync("Auction");
+        await Page.GetByLabel("Find by").SelectOptionAsync("OpenedAt");
+        await Page.GetByLabel("Compare OpenedAt").SelectOptionAsync("between");
+        var from = Page.GetByLabel("OpenedAt from");
+
+        await SubmitAsync(from, "2999-01-05");
+        await Expect(Page.Locator("#grain-keys")).ToHaveTextAsync("No grain matches.More keys");
+        await Expect(from).ToHaveValueAsync("2999-01-05T00:00:00Z");
+        await SubmitAsync(from, "2020-01-05 17:30");
+        await Expect(Keys).ToHaveCountAsync(1);
+    }
+
+    /// <summary>Ada may read her history, but the silo cannot act for her.</summary>
+    private async Task CheckUserWithOwnKeyAsync()
+    {
+        await OpenAsync("Token/coin");
+        await ActForAsync("kim", "minter");
+        await Button("Supply").ClickAsync();
+        await Expect(Form("Supply").Locator("output")).ToContainTextAsync("4500");
+        await Page.GetByLabel("For the user").FillAsync("lee");
+        await Expect(Form("Supply").Locator("output")).ToBeEmptyAsync();
+
+        await OpenAsync("Account/ada@gallery");
+        await Page.GetByLabel("For the user").FillAsync("ada");
+        await Button("Receipt of entry 1").ClickAsync();
+
+        await Expect(Page.Locator("#history-problem"))
+            .ToContainTextAsync("may not call for this user. A client has that name.");
+        await Expect(Page.Locator("#history-problem")).Not.ToContainTextAsync("may not read");
+        await Expect(Page.Locator("#grain-methods form")).ToHaveCountAsync(0);
+        await DashboardPage.SaveAsync(Page, "explorer-own-key.png");
+        await Page.GetByLabel("For the user").ClearAsync();
+        await OpenAsync("Asset/vase");
     }
 
     private async Task CheckOrganisationsAsync()

@@ -10,14 +10,16 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 /// </summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
-public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser) : IClassFixture<FaultySiloFixture>
+public abstract class PageTests(SiloFixture fixture, BrowserFixture browser)
 {
-    private SiloProcess Silo => fixture.Silo;
+    private protected SiloProcess Silo => fixture.Silo;
+
+    private protected BrowserFixture Browser => browser;
 
     [Fact]
     public async Task The_page_sends_requests_only_to_its_own_silo()
     {
-        await using var page = await browser.OpenAsync(Silo.Address);
+        await using var page = await Browser.OpenAsync(Silo.Address);
         await page.PutAsync("nobody", "else");
 
         Assert.Contains(page.Requests, static url => url.EndsWith("/v1/events", StringComparison.Ordinal));
@@ -27,24 +29,25 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [Fact]
     public async Task Writes_by_other_clients_are_shown_as_they_happen()
     {
-        await using var page = await browser.OpenAsync(Silo.Address);
+        await using var page = await Browser.OpenAsync(Silo.Address);
 
         var (_, written) = await Silo.SendAsync(HttpMethod.Put, "/v1/kv/others", """{"value":"x"}""");
 
         var sequence = written.GetProperty("sequence").GetInt64();
         await Expect(page.Page.Locator($"#trace-list [data-id=n{sequence}]")).ToBeVisibleAsync();
         await page.ShowsTraceAsync(sequence); // the page follows the newest trace
-        for (var replica = 0; replica < 4; replica++)
+        foreach (var replica in Enumerable.Range(0, 4).Where(replica => fixture.SiloOf(replica) == Silo))
         {
             await Expect(page.Replica(replica).Locator("td.number").Nth(1)).ToHaveTextAsync($"{sequence}");
-            await Expect(page.Replica(replica).Locator(".digest")).ToHaveAttributeAsync("data-verdict", "equal");
+            await Expect(page.Replica(replica).Locator(".digest"))
+                .ToHaveAttributeAsync("data-verdict", fixture is MemberFixture ? "alone" : "equal");
         }
     }
 
     [Fact]
     public async Task Every_control_can_be_reached_with_the_keyboard()
     {
-        await using var page = await browser.OpenAsync(Silo.Address);
+        await using var page = await Browser.OpenAsync(Silo.Address);
         await page.PutAsync("keys", "only");
         var reached = new List<string>();
 
@@ -72,7 +75,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
             "trace-kind",
             "export",
             "kv-key",
-            "replica 3",
+            (await page.NameOf(3).GetAttributeAsync("aria-label"))!,
             "Events, newest first",
             "throughput-chart",
         ];
@@ -82,7 +85,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [Fact]
     public async Task The_page_follows_the_theme_of_the_system_unless_the_user_chooses_another()
     {
-        await using var page = await browser.OpenAsync(Silo.Address, new() { ColorScheme = ColorScheme.Dark });
+        await using var page = await Browser.OpenAsync(Silo.Address, new() { ColorScheme = ColorScheme.Dark });
 
         Assert.True(await page.LightnessAsync("body", "backgroundColor") < 40);
         Assert.True(await page.LightnessAsync("body", "color") > 200);
@@ -103,7 +106,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [InlineData(1280, 720, true)] // a projector
     public async Task The_page_fits_into_narrow_windows(int width, int height, bool large)
     {
-        await using var page = await browser.OpenAsync(
+        await using var page = await Browser.OpenAsync(
             Silo.Address,
             new()
             {
@@ -124,7 +127,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [Fact]
     public async Task A_time_has_one_form_in_any_locale_and_a_date_unless_it_is_of_today()
     {
-        await using var page = await browser.OpenAsync(
+        await using var page = await Browser.OpenAsync(
             Silo.Address,
             new() { Locale = "en-US", TimezoneId = "Asia/Tokyo" }
         );
@@ -141,7 +144,7 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     [Fact]
     public async Task The_page_has_no_animations_if_the_user_prefers_reduced_motion()
     {
-        await using var page = await browser.OpenAsync(Silo.Address, new() { ReducedMotion = ReducedMotion.Reduce });
+        await using var page = await Browser.OpenAsync(Silo.Address, new() { ReducedMotion = ReducedMotion.Reduce });
 
         var moving = await page.Page.EvaluateAsync<int>("() => document.getAnimations().length");
 
@@ -149,22 +152,9 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
     }
 
     [Fact]
-    public async Task A_click_on_a_replica_shows_its_details()
-    {
-        await using var page = await browser.OpenAsync(Silo.Address);
-
-        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Replica 2", Exact = true }).ClickAsync();
-
-        var status = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2");
-        Assert.Equal(JsonValueKind.String, status.Body.GetProperty("stateDigest").ValueKind);
-        await Expect(page.Page.Locator("#replica-2-detail"))
-            .ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
-    }
-
-    [Fact]
     public async Task A_page_of_another_site_changes_nothing()
     {
-        await using var page = await browser.OpenAsync(Silo.Address);
+        await using var page = await Browser.OpenAsync(Silo.Address);
         await page.Page.RouteAsync("http://another.example/", static route =>
             route.FulfillAsync(new() { ContentType = "text/html", Body = "<!doctype html><title>Another</title>" })
         );
@@ -185,13 +175,36 @@ public sealed class PageTests(FaultySiloFixture fixture, BrowserFixture browser)
         Assert.Equal(0, faults.GetProperty("faulty").GetInt32());
         Assert.Equal(404, (await Silo.SendAsync(HttpMethod.Get, "/v1/kv/theirs")).Status);
     }
+}
 
+/// <summary>Adds what only the silo of a local cluster shows.</summary>
+public sealed class LocalPageTests(FaultySiloFixture fixture, BrowserFixture browser)
+    : PageTests(fixture, browser),
+        IClassFixture<FaultySiloFixture>
+{
     [Fact]
     public async Task Without_a_token_the_page_tells_other_machines_why_it_shows_nothing()
     {
         await using var silo = await SiloProcess.StartAsync(AccessTests.Elsewhere);
-        await using var page = await browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
+        await using var page = await Browser.OpenAsync(silo.AddressFromElsewhere, isLive: false);
 
         await Expect(page.Banner).ToContainTextAsync("only on its own machine");
     }
+
+    [Fact]
+    public async Task A_click_on_a_replica_shows_its_details()
+    {
+        await using var page = await Browser.OpenAsync(Silo.Address);
+
+        await page.Page.GetByRole(AriaRole.Button, new() { Name = "Replica 2", Exact = true }).ClickAsync();
+
+        var status = await Silo.SendAsync(HttpMethod.Get, "/v1/replicas/2");
+        Assert.Equal(JsonValueKind.String, status.Body.GetProperty("stateDigest").ValueKind);
+        await Expect(page.Page.Locator("#replica-2-detail"))
+            .ToContainTextAsync($"State digest {status.Body.GetProperty("stateDigest").GetString()}");
+    }
 }
+
+public sealed class MemberPageTests(MemberFixture fixture, BrowserFixture browser)
+    : PageTests(fixture, browser),
+        IClassFixture<MemberFixture>;

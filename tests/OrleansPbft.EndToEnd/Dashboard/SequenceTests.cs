@@ -9,28 +9,13 @@ namespace OrleansPbft.EndToEnd.Dashboard;
 /// <summary>Compares the message sequence diagram of a new request with figure 1 of the PBFT paper.</summary>
 [Collection(nameof(BrowserFixture))]
 [Trait("Category", "Nightly")]
-public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture browser) : IClassFixture<FaultySiloFixture>
+public abstract class SequenceTests(SiloFixture fixture, BrowserFixture browser)
 {
     private static readonly XNamespace Svg = "http://www.w3.org/2000/svg";
 
-    private SiloProcess Silo => fixture.Silo;
+    private protected SiloProcess Silo => fixture.Silo;
 
-    [Fact]
-    public async Task The_diagram_of_a_request_has_the_same_messages_as_in_the_paper()
-    {
-        await using var page = await OpenWithRequestAsync("figure", "one");
-
-        foreach (var (kind, count) in DashboardPage.MessagesOf(4))
-            await Expect(page.Arrows(kind)).ToHaveCountAsync(count);
-        await Expect(page.Diagram.Locator("text.lane-name"))
-            .ToHaveTextAsync(["client", "primary 0", "replica 1", "replica 2", "replica 3"]);
-        await Expect(page.Columns).ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
-        await page.KeepsArrowsInColumnsAsync();
-        await Expect(page.Diagram.Locator(".mark, .not-seen")).ToHaveCountAsync(0);
-        await Expect(page.Caption).ToBeEmptyAsync(); // the hint at the keys is ordinary text
-        Assert.Equal(4, await page.Diagram.Locator(".dot.executed").CountAsync());
-        Assert.True(await page.Page.Locator("#diagram svg.waterfall .bar").CountAsync() >= 4 * 3);
-    }
+    private protected BrowserFixture Browser => browser;
 
     [Theory]
     [InlineData(ColorScheme.Light)]
@@ -59,7 +44,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
     [InlineData(ColorScheme.Dark)]
     public async Task The_hues_of_one_diagram_differ_for_colour_blind_people(ColorScheme scheme)
     {
-        await using var page = await browser.OpenAsync(Silo.Address, new() { ColorScheme = scheme });
+        await using var page = await Browser.OpenAsync(Silo.Address, new() { ColorScheme = scheme });
         string[][] diagrams =
         [
             ["request", "endorse", "pre-prepare", "prepare", "commit", "execute", "reply"],
@@ -131,31 +116,6 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
     }
 
     [Fact]
-    public async Task Arrow_keys_step_through_the_diagram_from_the_request_to_the_last_reply()
-    {
-        await using var page = await OpenWithRequestAsync("step", "by step"); // the focus is on Put
-
-        await page.Page.Keyboard.PressAsync("ArrowRight");
-        await Expect(page.Page.Locator("#step-number")).ToContainTextAsync("step 1 of ");
-        await Expect(page.Caption).ToContainTextAsync("REQUEST from the client to replica 0");
-        await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(1);
-
-        await page.Page.Keyboard.PressAsync("ArrowRight");
-        await Expect(page.Caption)
-            .ToContainTextAsync("PRE-PREPARE from replica 0 to replica 1, replica 2 and replica 3");
-        await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(3);
-        await Expect(page.Diagram.Locator(".message[data-step=past]")).ToHaveCountAsync(1);
-        await Expect(page.Page.Locator("#explanation")).ToContainTextAsync("a sequence number");
-
-        await page.Page.Keyboard.PressAsync("ArrowLeft");
-        await Expect(page.Caption).ToContainTextAsync("REQUEST");
-        await page.Page.Locator("#diagram").PressAsync("End");
-        await Expect(page.Diagram.Locator(".message[data-step]")).ToHaveCountAsync(0);
-        await page.Page.Keyboard.PressAsync("ArrowLeft");
-        await Expect(page.Caption).ToContainTextAsync("REPLY from replica");
-    }
-
-    [Fact]
     public async Task Arrow_keys_belong_to_a_field_until_Enter_has_sent_it()
     {
         await using var page = await OpenWithRequestAsync("enter", "first");
@@ -175,7 +135,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
     [Fact]
     public async Task The_time_axis_has_a_scale_on_a_phone_for_each_duration()
     {
-        await using var page = await browser.OpenAsync(Silo.Address);
+        await using var page = await Browser.OpenAsync(Silo.Address);
 
         var fewest = await page.Page.EvaluateAsync<int>(
             """
@@ -198,7 +158,7 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
             const parse = JSON.parse;
             JSON.parse = (text) => parse(text, (name, value) => (name === 'latency' ? undefined : value));
             """;
-        await using var page = await browser.OpenAsync(Silo.Address, before: AsBackup);
+        await using var page = await Browser.OpenAsync(Silo.Address, before: AsBackup);
 
         await page.PutAsync("from", "elsewhere");
 
@@ -253,22 +213,10 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         Assert.DoesNotContain("var(", file.ToString(), StringComparison.Ordinal);
     }
 
-    [Fact]
-    public async Task The_diagram_can_be_read_as_a_table()
-    {
-        await using var page = await OpenWithRequestAsync("read", "aloud");
-
-        await page.Page.Locator("#message-table summary").ClickAsync();
-
-        await Expect(page.Page.Locator("#message-rows tr"))
-            .ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static messages => messages.Count));
-        await Expect(page.Page.Locator("#message-rows tr").First).ToContainTextAsync("request");
-    }
-
-    private async Task<DashboardPage> OpenWithRequestAsync(string key, string value)
+    private protected async Task<DashboardPage> OpenWithRequestAsync(string key, string value)
     {
         await Silo.SettledStatusAsync();
-        var page = await browser.OpenAsync(Silo.Address);
+        var page = await Browser.OpenAsync(Silo.Address);
         await page.PutUntilAllTakePartAsync(4, key, value);
         return page;
     }
@@ -292,3 +240,67 @@ public sealed class SequenceTests(FaultySiloFixture fixture, BrowserFixture brow
         return places.Min();
     }
 }
+
+/// <summary>Adds what only a silo that sees all messages can draw.</summary>
+public sealed class LocalSequenceTests(FaultySiloFixture fixture, BrowserFixture browser)
+    : SequenceTests(fixture, browser),
+        IClassFixture<FaultySiloFixture>
+{
+    [Fact]
+    public async Task The_diagram_of_a_request_has_the_same_messages_as_in_the_paper()
+    {
+        await using var page = await OpenWithRequestAsync("figure", "one");
+
+        foreach (var (kind, count) in DashboardPage.MessagesOf(4))
+            await Expect(page.Arrows(kind)).ToHaveCountAsync(count);
+        await Expect(page.Diagram.Locator("text.lane-name"))
+            .ToHaveTextAsync(["client", "primary 0", "replica 1", "replica 2", "replica 3"]);
+        await Expect(page.Columns).ToHaveTextAsync(["request", "pre-prepare", "prepare", "commit", "reply"]);
+        await page.KeepsArrowsInColumnsAsync();
+        await Expect(page.Diagram.Locator(".mark, .not-seen")).ToHaveCountAsync(0);
+        await Expect(page.Caption).ToBeEmptyAsync(); // the hint at the keys is ordinary text
+        Assert.Equal(4, await page.Diagram.Locator(".dot.executed").CountAsync());
+        Assert.True(await page.Page.Locator("#diagram svg.waterfall .bar").CountAsync() >= 4 * 3);
+    }
+
+    [Fact]
+    public async Task The_diagram_can_be_read_as_a_table()
+    {
+        await using var page = await OpenWithRequestAsync("read", "aloud");
+
+        await page.Page.Locator("#message-table summary").ClickAsync();
+
+        await Expect(page.Page.Locator("#message-rows tr"))
+            .ToHaveCountAsync(DashboardPage.MessagesOf(4).Sum(static messages => messages.Count));
+        await Expect(page.Page.Locator("#message-rows tr").First).ToContainTextAsync("request");
+    }
+
+    [Fact]
+    public async Task Arrow_keys_step_through_the_diagram_from_the_request_to_the_last_reply()
+    {
+        await using var page = await OpenWithRequestAsync("step", "by step"); // the focus is on Put
+
+        await page.Page.Keyboard.PressAsync("ArrowRight");
+        await Expect(page.Page.Locator("#step-number")).ToContainTextAsync("step 1 of ");
+        await Expect(page.Caption).ToContainTextAsync("REQUEST from the client to replica 0");
+        await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(1);
+
+        await page.Page.Keyboard.PressAsync("ArrowRight");
+        await Expect(page.Caption)
+            .ToContainTextAsync("PRE-PREPARE from replica 0 to replica 1, replica 2 and replica 3");
+        await Expect(page.Diagram.Locator(".message[data-step=now]")).ToHaveCountAsync(3);
+        await Expect(page.Diagram.Locator(".message[data-step=past]")).ToHaveCountAsync(1);
+        await Expect(page.Page.Locator("#explanation")).ToContainTextAsync("a sequence number");
+
+        await page.Page.Keyboard.PressAsync("ArrowLeft");
+        await Expect(page.Caption).ToContainTextAsync("REQUEST");
+        await page.Page.Locator("#diagram").PressAsync("End");
+        await Expect(page.Diagram.Locator(".message[data-step]")).ToHaveCountAsync(0);
+        await page.Page.Keyboard.PressAsync("ArrowLeft");
+        await Expect(page.Caption).ToContainTextAsync("REPLY from replica");
+    }
+}
+
+public sealed class MemberSequenceTests(MemberFixture fixture, BrowserFixture browser)
+    : SequenceTests(fixture, browser),
+        IClassFixture<MemberFixture>;

@@ -6,18 +6,21 @@ namespace OrleansPbft.EndToEnd;
 /// </summary>
 public class SiloFixture : IAsyncLifetime
 {
-    internal SiloProcess Silo { get; private set; } = null!;
+    internal SiloProcess Silo { get; private protected set; } = null!;
 
     /// <summary>The silo's command line.</summary>
     protected virtual string[] Settings => SiloProcess.Patient;
 
-    public async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(Settings);
+    public virtual async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(Settings);
 
-    public ValueTask DisposeAsync()
+    public virtual ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
         return Silo.DisposeAsync();
     }
+
+    /// <summary>The silo that runs a replica.</summary>
+    internal virtual SiloProcess SiloOf(int replica) => Silo;
 }
 
 /// <summary>A <see cref="SiloFixture"/> whose replicas can be made faulty on purpose.</summary>

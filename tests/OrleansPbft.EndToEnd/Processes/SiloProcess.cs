@@ -66,6 +66,12 @@ internal sealed class SiloProcess : IAsyncDisposable
                 .. variables.Select(static text => text.Split('=', 2)).Select(static pair => (pair[0], pair[1])),
             ]
         );
+        return await OfAsync(process);
+    }
+
+    /// <summary>Waits until a silo that was started elsewhere serves.</summary>
+    public static async Task<SiloProcess> OfAsync(ProgramProcess process)
+    {
         await process.LineAsync("Serving.");
         var line = await process.LineAsync("  HTTP API");
         return new(

@@ -1,6 +1,9 @@
 // Shows the result of the user's last action in the line above the diagram.
 
 import { byId, el, replace, setAttribute } from './dom.js';
+import { showText } from './values.js';
+
+const shownChars = 200; // a longer result would push the diagram off the screen
 
 /** Shows a result, with an optional detail. */
 export function say(text, detail) {
@@ -14,5 +17,5 @@ export function complain(text, detail) {
 
 function answer(text, detail, problem) {
   setAttribute(byId('answer'), 'data-problem', problem);
-  replace(byId('answer'), el('strong', {}, text), detail ? el('span', { class: 'faint' }, detail) : null);
+  replace(byId('answer'), el('strong', {}, showText(text, shownChars)), detail ? el('span', { class: 'faint' }, detail) : null);
 }

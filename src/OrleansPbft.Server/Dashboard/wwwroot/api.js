@@ -4,10 +4,11 @@ const tokenKey = 'pbft.token';
 
 /** The silo refused a request, or does not answer. */
 export class ApiError extends Error {
-  constructor(status, code, detail) {
+  constructor(status, code, detail, mayHaveExecuted = true) {
     super(detail);
     this.status = status; // the HTTP status; 0 if there was no response
     this.code = code;
+    this.mayHaveExecuted = mayHaveExecuted;
   }
 }
 
@@ -64,9 +65,12 @@ export async function readIfAny(path) {
   }
 }
 
-/** Sends a PUT, POST or DELETE, and returns the parsed response. The body is an object, or JSON as text. */
-export function change(method, path, body, user) {
-  return exchange(method, path, body, user);
+/**
+ * Sends a PUT, POST or DELETE, and returns the parsed response. The body is an object, or JSON as text. A grain call
+ * with a callId runs at most once, however often it is sent.
+ */
+export function change(method, path, body, user, callId) {
+  return exchange(method, path, body, user, callId);
 }
 
 /**
@@ -101,15 +105,16 @@ function keepLargeIntegers(key, value, context) {
   return typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER && JSON.rawJSON ? JSON.rawJSON(context.source) : value;
 }
 
-function requestOf(method, body, user) {
+function requestOf(method, body, user, callId) {
   const headers = {};
+  if (callId !== undefined) headers['Idempotency-Key'] = callId;
   if (body !== undefined) headers['Content-Type'] = 'application/json';
   if (user !== undefined) headers['Pbft-User'] = JSON.stringify(user).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
   return { method, headers, body: typeof body === 'object' ? JSON.stringify(body) : body };
 }
 
-async function exchange(method, path, body, user) {
-  const response = await send(path, requestOf(method, body, user));
+async function exchange(method, path, body, user, callId) {
+  const response = await send(path, requestOf(method, body, user, callId));
   try {
     return JSON.parse(await response.text(), keepLargeIntegers);
   } catch {
@@ -131,5 +136,5 @@ async function send(path, request, token = sessionStorage.getItem(tokenKey)) {
 
   if (response.ok) return response;
   const problem = await response.json().catch(() => null);
-  throw new ApiError(response.status, problem?.code ?? 'failure', problem?.detail ?? `The silo answers ${response.status} to ${request.method ?? 'GET'} ${path}.`);
+  throw new ApiError(response.status, problem?.code ?? 'failure', problem?.detail ?? `The silo answers ${response.status} to ${request.method ?? 'GET'} ${path}.`, problem?.mayHaveExecuted);
 }

@@ -2,7 +2,7 @@
 
 import { ApiError, grainPath, read, readText } from './api.js';
 import { byId, el, replace, setText, show } from './dom.js';
-import { list, shortDigest, time } from './format.js';
+import { list, shortDigest, time, visible } from './format.js';
 import { Pages } from './pages.js';
 import { callReceiptNote, offerOnClick, receiptButton } from './receipt.js';
 import { linkToGrain } from './routes.js';
@@ -80,17 +80,17 @@ export class HistoryPanel {
       const parts = { values: byId('prove-values').checked, events: byId('prove-events').checked };
       const text = await readText(grainPath([grain, 'history', 'proof']), { key, number, ...parts }, user);
       const shown = ['caller', 'method', 'time', ...Object.keys(parts).filter((part) => parts[part])];
-      return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number}`, note: `It shows the entry’s ${list(shown)} to whoever gets it.` };
+      return { text, name: `${grain}-${number}`, title: `The receipt of entry ${number} of ${grain}/${visible(key)}`, note: `It shows the entry’s ${list(shown)} to whoever gets it.` };
     } catch (error) {
       if (!(error instanceof ApiError) || error.code !== 'forbidden' || cluster !== clusterId) throw error;
-      suggestCallReceipt(user, number, sequence, operation);
+      suggestCallReceipt(`Entry ${number} of ${grain}/${key} cannot be proven as ${user?.name ?? 'the silo'}. ${error.message}`, number, sequence, operation);
       return null;
     }
   }
 }
 
 /** The operator can get the receipt of the outer call. That may reveal more than was ticked, so it needs another click. */
-function suggestCallReceipt(user, number, sequence, operation) {
+function suggestCallReceipt(refusal, number, sequence, operation) {
   const problem = byId('history-problem');
   const onclick = offerOnClick(problem, async () => ({
     text: await readText(`/v1/receipts/${sequence}/${operation}`),
@@ -99,8 +99,8 @@ function suggestCallReceipt(user, number, sequence, operation) {
     note: `This does not prove the entry itself. ${callReceiptNote}`,
   }));
   replace(problem,
-    `${user?.name ?? 'The silo’s key'} may not read this history, or the chosen parts of it, and so cannot prove entry ${number}. `,
-    'The receipt of the outer call reveals its arguments and its result, whatever is ticked. ',
+    showText(refusal, Infinity),
+    ' The receipt of the outer call reveals its arguments and its result, whatever is ticked. ',
     el('button', { type: 'button', class: 'link', onclick }, 'Get the call’s receipt'));
 }
 

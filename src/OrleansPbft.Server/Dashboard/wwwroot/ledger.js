@@ -18,6 +18,7 @@ export class LedgerPanel {
       event.preventDefault(); // the Content Security Policy forbids submitting forms
       this.showHistory(this.key.value);
     });
+    this.key.addEventListener('input', () => this.#begin(null)); // the listed calls are those of the earlier key
   }
 
   /** Shows the panel if the cluster keeps a ledger. */

@@ -13,6 +13,7 @@ export class MethodsPanel {
   #caller = new Pages(byId('grain-caller'));
   #methods = new Pages(byId('grain-methods'));
   #forms = new Map(); // by method, so that another user does not empty the inputs
+  #openMethods = () => {};
   #onCalled;
 
   constructor(onCalled) {
@@ -24,13 +25,16 @@ export class MethodsPanel {
   open(type, key) {
     this.#forms.clear();
     this.#caller.refresh();
-    this.#methods.open(() => read(grainPath([type.name, 'methods']), this.user), ([methods]) => this.#showMethods(type, key, methods));
+    this.#openMethods = () => this.#methods.open(() => read(grainPath([type.name, 'methods']), this.user), ([methods]) => this.#showMethods(type, key, methods));
+    this.#openMethods();
   }
 
+  /** Neither the methods nor the answers of one user stay under the name of another. */
   #choose(user) {
-    const hasChanged = JSON.stringify(user) !== JSON.stringify(this.user);
+    if (JSON.stringify(user) === JSON.stringify(this.user)) return;
     this.user = user;
-    if (hasChanged) this.#methods.refresh();
+    this.#clearAnswers();
+    this.#openMethods();
   }
 
   #showCaller({ client, named, consents }) {
@@ -70,24 +74,42 @@ export class MethodsPanel {
     const inputs = method.parameters.map((parameter, i) => inputOf(parameter, examples[i]));
     const button = el('button', { type: 'submit', class: method.isReadOnly ? null : 'primary', title: method.isReadOnly ? 'read-only' : null }, method.name);
     const answer = el('output');
+    // The last write. Sending it again with its id only returns its outcome, so a second click cannot pay twice.
+    let write = null;
+    const renew = () => {
+      write = null;
+      replace(answer);
+      button.focus();
+    };
     const onsubmit = async (event) => {
       event.preventDefault(); // the Content Security Policy forbids submitting forms
-      if (button.ariaBusy) return; // a double click must not pay twice
+      if (button.ariaBusy) return;
+      const { user } = this;
       // The arguments are sent as they were typed, because JSON.parse would round large numbers.
       const args = method.parameters.flatMap((parameter, i) =>
         (parameter.isOptional && inputs[i].value === '' ? [] : [`"${parameter.name}":${toJson(inputs[i].value, parameter.type, examples[i])}`]));
+      const intention = JSON.stringify([args, user]);
+      const isRepeated = write?.intention === intention;
+      if (!method.isReadOnly && !isRepeated) write = { intention, id: newCallId() };
       button.ariaBusy = 'true';
       replace(answer, 'waiting for f + 1 replicas');
       try {
-        const done = await change('POST', path, `{${args.join(',')}}`, this.user);
+        const done = await change('POST', path, `{${args.join(',')}}`, user, write?.id);
         if (!method.isReadOnly) this.#clearAnswers();
         replace(answer, method.result === '' ? 'done' : showValue(done.answer ?? null), ' · ',
           method.isReadOnly ? el('span', { class: 'faint' }, `at ${time(Date.now())}`) : linkToTrace(done.sequence, 'see its messages'));
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
+        if (!isRepeated && !error.mayHaveExecuted) write = null; // nothing has changed, so another click is another try
         replace(answer, el('span', { class: 'failure' }, showText(error.message)));
       } finally {
         button.ariaBusy = null;
+      }
+
+      if (user !== this.user) answer.prepend(showText(`As ${user?.name ?? 'the silo'}: `));
+      if (write !== null) {
+        answer.append(el('p', { class: 'note' }, isRepeated ? 'That was the same call, which runs only once. ' : 'It runs only once, however often you click. ',
+          el('button', { type: 'button', class: 'link', onclick: renew }, 'New call')));
       }
 
       this.#onCalled();
@@ -96,6 +118,11 @@ export class MethodsPanel {
       ...method.parameters.map(({ name, type, isOptional }, i) => el('label', {}, el('span', {}, name, el('small', {}, ` ${type}${isOptional ? ', optional' : ''}`)), inputs[i])),
       button, answer);
   }
+}
+
+/** crypto.randomUUID is missing if the page comes from another machine without TLS. */
+function newCallId() {
+  return `dashboard-${crypto.getRandomValues(new Uint32Array(4)).join('-')}`;
 }
 
 /** consents is missing for a named key, and for a member's key, which consents only through its file. */

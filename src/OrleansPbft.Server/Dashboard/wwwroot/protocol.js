@@ -12,6 +12,7 @@ import { describe, drawLegend, drawSequence, drawWaterfall, highlight, showStep 
 const maxZoom = 64;
 const playMs = 900;
 const maxTableRows = 2000; // enough for one batch among 31 replicas, which takes about 1,900 messages
+const needMessages = ['step-first', 'step-back', 'step-on', 'step-all', 'play', 'export'];
 
 export class ProtocolPanel {
   #trace = null;
@@ -80,7 +81,7 @@ export class ProtocolPanel {
     if (lanes) this.#offerLanes();
     setText(byId('trace-title'), visible(trace.title));
     setText(byId('trace-facts'), [
-      trace.id ? `${duration(trace.durationUs)} in all` : null,
+      trace.id ? `${duration(trace.durationUs)} ${trace.kind === 'request' && trace.complete ? 'until the answer' : 'in all'}` : null,
       `n = ${trace.replicas}, f = ${trace.tolerated}, quorum ${trace.quorum}`,
       trace.digest ? `digest\u00a0${trace.digest}` : null,
       trace.complete ? null : 'still under way',
@@ -95,9 +96,10 @@ export class ProtocolPanel {
     if (this.#trace === null || this.#width === 0) return;
     this.#layout = layOut(this.#trace, { width: this.#width, scale: letterScale(), zoom: this.#zoom, isRealTime: byId('real-time').checked });
     this.onLayout(this.#layout);
+    for (const id of needMessages) byId(id).disabled = this.#layout.steps.length === 0;
     this.#diagram = drawSequence(this.#trace, this.#layout);
     replace(this.scroller, this.#diagram, this.#trace.phases.length > 0 ? drawWaterfall(this.#trace, this.#layout) : null);
-    if (this.#step !== null) this.#step = Math.min(this.#step, this.#layout.steps.length - 1);
+    if (this.#step !== null) this.#step = this.#layout.steps.length > 0 ? Math.min(this.#step, this.#layout.steps.length - 1) : null;
     this.#showStep();
     highlight(this.#diagram, this.#lane);
     this.#keepNamesInView();
@@ -126,8 +128,8 @@ export class ProtocolPanel {
   }
 
   #goTo(step) {
-    this.#step = step;
-    if (step === null) this.#play(false);
+    this.#step = this.#layout?.steps.length > 0 ? step : null;
+    if (this.#step === null) this.#play(false);
     this.#showStep();
     this.#scrollToStep();
   }
@@ -197,7 +199,7 @@ export class ProtocolPanel {
   }
 
   #export() {
-    if (this.#diagram) save(`pbft-${this.#trace.id}.svg`, toSvgFile(this.#diagram, this.#trace.title), 'image/svg+xml');
+    if (this.#trace?.id) save(`pbft-${this.#trace.id}.svg`, toSvgFile(this.#diagram, this.#trace.title), 'image/svg+xml');
   }
 
   #fillTable() {
@@ -235,7 +237,7 @@ function sayStep(all) {
     }
 
     const missing = messages.filter((message) => message.mark === 'missing');
-    if (missing.length > 0) parts.push(`${come.length > 0 ? 'It' : `${shout(kind)} from ${who}`} never arrived at ${list(missing.map((message) => nameOf(message.to)))}.`);
+    if (missing.length > 0) parts.push(`${come.length > 0 ? 'It' : `${shout(kind)} from ${who}`} is missing at ${list(missing.map((message) => nameOf(message.to)))}${missing[0].note ? `: ${missing[0].note}` : ''}.`);
     const differing = messages.find((message) => message.mark === 'differing');
     if (differing) parts.push(`It differs: ${differing.note}.`);
     const lying = messages.filter((message) => message.mark === 'lying');

@@ -3,6 +3,7 @@
 import { el, replace } from './dom.js';
 
 const inputsOf = { is: ['value'], 'begins with': ['prefix'], between: ['from', 'before'] };
+const timeTypes = /^DateTime(Offset)?\??$/;
 
 /** parts are the { name, type } of the value. search(range) gets the parameters for the query string. */
 export function rangeForm(name, parts, search) {
@@ -10,6 +11,7 @@ export function rangeForm(name, parts, search) {
   const descending = el('input', { type: 'checkbox' });
   const onsubmit = (event) => {
     event.preventDefault(); // the Content Security Policy forbids submitting forms
+    for (const input of event.target.querySelectorAll('[data-time]')) input.value = completeTime(input.value);
     const filled = [...new FormData(event.target)].filter(([, text]) => text !== '');
     const value = filled.filter(([parameter]) => parameter === 'value').map(([, text]) => text);
     search({ ...Object.fromEntries(filled), value, descending: descending.checked });
@@ -23,10 +25,16 @@ export function rangeForm(name, parts, search) {
     el('p', { class: 'row' }, el('label', { class: 'check' }, descending, 'largest first'), el('button', { type: 'submit' }, 'Search')));
 }
 
+/** The replicas take only a whole time. A date alone means its midnight, and a time without a zone means UTC. */
+function completeTime(text) {
+  const [, date, minutes = '00:00', seconds = ':00', zone = 'Z'] = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:[\d.]+)?(Z|[+-]\d\d:\d\d)?)?$/.exec(text.trim()) ?? [];
+  return date ? `${date}T${minutes}${seconds}${zone}` : text;
+}
+
 function rowOf(name, type) {
   const inputs = el('span', { class: 'row' });
   const draw = () => replace(inputs, ...inputsOf[comparison.value].map((parameter) =>
-    el('input', { name: parameter, 'aria-label': `${name} ${parameter}`, placeholder: parameter === 'value' ? `any ${type}` : parameter, spellcheck: 'false' })));
+    el('input', { name: parameter, 'aria-label': `${name} ${parameter}`, placeholder: parameter === 'value' ? `any ${type}` : parameter, 'data-time': timeTypes.test(type), spellcheck: 'false' })));
   const comparison = el('select', { 'aria-label': `Compare ${name}`, oninput: draw },
     ...Object.keys(inputsOf).filter((word) => word !== 'begins with' || type === 'String').map((word) => el('option', {}, word)));
   draw();

@@ -16,6 +16,9 @@ export class StoreForm {
     this.key = byId('kv-key');
     this.value = byId('kv-value');
     byId('kv-form').addEventListener('submit', (event) => this.#ask(event, (began) => this.#useStore(event.submitter?.value ?? 'put', began)));
+    // The store has no call ids, so the second half of a double click, and a key that is held down, send nothing.
+    byId('kv-form').addEventListener('click', (event) => event.detail > 1 && event.target.type === 'submit' && event.preventDefault());
+    byId('kv-form').addEventListener('keydown', (event) => event.repeat && event.key === 'Enter' && event.preventDefault());
   }
 
   /** Shows the form if the cluster has a key-value store. */

@@ -1,7 +1,7 @@
 // The list of recent traces, newest first, from which the user picks one. A trace is the recorded message exchange of
 // one batch, view change or checkpoint.
 
-import { ApiError, read } from './api.js';
+import { ApiError, ignoreSilence, read } from './api.js';
 import { byId, el, replace, setAttribute, setText, show } from './dom.js';
 import { duration, time, visible } from './format.js';
 import { marks } from './kinds.js';
@@ -44,7 +44,9 @@ export class TraceStrip {
     this.list.addEventListener('keydown', (event) => this.#onKey(event));
     byId('trace-kind').addEventListener('change', (event) => {
       this.#filter = event.target.value;
-      this.refresh();
+      this.#items = this.#items.filter(({ kind }) => kind === (this.#filter || kind)); // in case the silo does not answer
+      this.#draw();
+      ignoreSilence(() => this.refresh());
     });
     byId('follow').addEventListener('click', () => this.follow(!this.#following));
   }
@@ -64,6 +66,7 @@ export class TraceStrip {
     this.#items = items;
     this.#draw();
     if (items.length === 0) {
+      this.#asking++; // a trace that is still being loaded must not come back
       this.#selected = this.#shown = null;
       this.onTrace(null);
     } else if (this.#wanted) {
@@ -148,16 +151,17 @@ export class TraceStrip {
       try {
         const trace = await read(`/v1/traces/${encodeURIComponent(id)}`);
         if (asked !== this.#asking) return;
-        this.#shown = trace;
         this.#say('');
-        this.onTrace(trace);
-        const isOld = this.#items.some((one) => one.id === id && one.durationUs > trace.durationUs); // the list already knows a newer version
+        if (JSON.stringify(trace) !== JSON.stringify(this.#shown)) this.onTrace(this.#shown = trace);
+        const isOld = this.#items.some((one) => one.id === id && one.complete && !trace.complete); // the list already knows a newer version
         if (!isOld) this.#bringUpToDate(trace);
-        if (trace.complete && !isOld && !trace.messages.some(isOnItsWay)) return;
+        // The slowest replicas still work on a trace that is just complete, so every trace is loaded twice.
+        if (attempt > 0 && trace.complete && !trace.messages.some(isOnItsWay)) return;
       } catch (error) {
         if (!(error instanceof ApiError)) throw error;
         if (asked !== this.#asking) return;
         this.#say(error.message);
+        if (this.#shown?.id !== id) this.onTrace(this.#shown = null); // the list and the address already name this trace
         if (error.status !== 404) return; // after a 404, tries again, because a new trace may not be recorded yet
       }
 
