@@ -1,4 +1,3 @@
-using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
