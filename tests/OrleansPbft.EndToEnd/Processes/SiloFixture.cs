@@ -13,14 +13,16 @@ public class SiloFixture : IAsyncLifetime
 
     public virtual async ValueTask InitializeAsync() => Silo = await SiloProcess.StartAsync(Settings);
 
-    public virtual ValueTask DisposeAsync()
+    public ValueTask DisposeAsync()
     {
         GC.SuppressFinalize(this);
-        return Silo.DisposeAsync();
+        return StopAsync();
     }
 
     /// <summary>The silo that runs a replica.</summary>
     internal virtual SiloProcess SiloOf(int replica) => Silo;
+
+    protected virtual ValueTask StopAsync() => Silo.DisposeAsync();
 }
 
 /// <summary>A <see cref="SiloFixture"/> whose replicas can be made faulty on purpose.</summary>

@@ -10,9 +10,8 @@ public class MemberFixture : SiloFixture
 
     public override ValueTask InitializeAsync() => StartAsync("Silo", []);
 
-    public override async ValueTask DisposeAsync()
+    protected override async ValueTask StopAsync()
     {
-        GC.SuppressFinalize(this);
         foreach (var silo in _silos)
             silo.Http.Dispose();
         await _federation.DisposeAsync();
