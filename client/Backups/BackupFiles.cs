@@ -24,8 +24,6 @@ internal sealed record BackupSummary(
 /// <summary>Fetches, verifies and exports backup files, without loading the whole state into memory.</summary>
 internal static class BackupFiles
 {
-    private const int ProgressEveryEntries = 100_000;
-
     private static readonly TimeSpan ProbeInterval = TimeSpan.FromSeconds(10);
 
     /// <summary>
@@ -100,9 +98,14 @@ internal static class BackupFiles
             using var response = await http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, cancelled);
             if (!response.IsSuccessStatusCode)
                 throw await SiloHttp.RefusalAsync(response, silo, MemberPaths.Backup, cancelled);
-            io.ShowProgress("fetching the state ...");
             await using var file = PrivateFiles.Create(path);
-            await response.Content.CopyToAsync(file, cancelled);
+            var copying = response.Content.CopyToAsync(file, cancelled);
+            do io.ShowProgress($"fetching the state: {new FileInfo(path).Length >> 20:N0} MiB");
+            while (
+                await Task.WhenAny(copying, Task.Delay(SiloProgram.ProgressInterval, io.Time, CancellationToken.None))
+                != copying
+            );
+            await copying;
             await file.FlushAsync(cancelled);
             FileSync.Flush(file.SafeFileHandle, path);
             return
@@ -133,15 +136,16 @@ internal static class BackupFiles
     {
         try
         {
+            using var progress = new OfflineProgress(io.ShowProgress);
             using var backup = BackupFile.Open(path);
+            backup.Progress = progress;
             var (tables, entries) = (backup.State.Header.Tables, 0L);
             foreach (var (table, entry) in backup.State.ReadEntries())
             {
                 if (table == 0 || tables[table].Name == IConfigurationService.TableName)
                     continue;
                 onEntry(tables[table].Name, entry);
-                if (++entries % ProgressEveryEntries == 0)
-                    io.ShowProgress($"{entries} entries ...");
+                entries++;
             }
 
             return new(
@@ -155,10 +159,6 @@ internal static class BackupFiles
         catch (InvalidDataException damaged)
         {
             throw new InvalidDataException($"{path} is not a valid backup. {damaged.Message}", damaged);
-        }
-        finally
-        {
-            io.ShowProgress("");
         }
     }
 }

@@ -10,7 +10,7 @@ namespace OrleansPbft.ClientConsole.Backups;
 /// </summary>
 internal sealed class SiloProgram : IDisposable
 {
-    private static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan ProgressInterval = TimeSpan.FromMilliseconds(250);
 
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pbft-");
 

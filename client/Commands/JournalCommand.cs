@@ -29,8 +29,9 @@ internal static class JournalCommand
             var wanted = parse.GetValue(kind);
             if (count < 0)
                 throw new UsageException($"--limit must be 0 or more, but is {count}.");
+            using var progress = new OfflineProgress(context.Io.ShowProgress);
             var inspector = Open(parse.GetRequiredValue(directory));
-            var report = inspector.Inspect();
+            var report = inspector.Inspect(progress);
             var records = inspector
                 .Records()
                 .Where(record => record.Number >= first)
@@ -62,7 +63,8 @@ internal static class JournalCommand
         var directory = AddDirectory(command);
         return context.WithAction(command, parse =>
         {
-            var report = Open(parse.GetRequiredValue(directory)).Inspect();
+            using var progress = new OfflineProgress(context.Io.ShowProgress);
+            var report = Open(parse.GetRequiredValue(directory)).Inspect(progress);
             var output = CommandOutput.Done(Describe(report, [], next: null), report);
             return report.Health == JournalHealth.Damaged ? output with { ExitCode = ExitCode.Failure } : output;
         });

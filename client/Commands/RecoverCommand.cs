@@ -66,11 +66,13 @@ internal static class RecoverCommand
             await context.Io.ConfirmAsync(ForkWarning, cancelled);
             var founders = Array.ConvertAll(parse.GetValue(members)!, static path => MemberFile.Load(path.FullName));
             using var storage = new RecoveryStorage();
+            using var progress = new OfflineProgress(context.Io.ShowProgress);
             var program = parse.GetValue(build) ?? [];
             var (old, state, report, lost, changed) = await RecoverStateAsync(
                 sources,
                 storage,
                 program,
+                progress,
                 context.Io,
                 cancelled
             );
@@ -83,7 +85,11 @@ internal static class RecoverCommand
                 ];
             var (file, start, earlier) = Found(old, state, founders, time, keys, mayLackCalls: changed is not null);
             KeyFolder.Create(folder.FullName);
-            BackupFile.Save(Path.Combine(folder.FullName, ConfigFolder.RecoveredState), file, start);
+            BackupFile.Save(
+                Path.Combine(folder.FullName, ConfigFolder.RecoveredState),
+                file,
+                progress.Watch("saving the state", start)
+            );
             file.Save(Path.Combine(folder.FullName, ConfigFolder.Cluster));
             ComputedDigest.Save(file, parse.GetValue(members)!);
             report =
@@ -117,13 +123,14 @@ internal static class RecoverCommand
         RecoverySources sources,
         RecoveryStorage storage,
         string[] command,
+        OfflineProgress progress,
         ConsoleIo io,
         CancellationToken cancelled
     )
     {
         if (command is [])
         {
-            var recovery = new StateRecovery(sources, storage);
+            var recovery = new StateRecovery(sources, storage, progress);
             var recovered = recovery.Run(CreateBuiltIn);
             var leftOut = recovery.FindLeftOut(recovered);
             return new(
@@ -138,6 +145,7 @@ internal static class RecoverCommand
         using var silo = new SiloProgram();
         var result = await silo.RunAsync(command, new(sources, IsRecovery: true), io, cancelled);
         using var state = BackupFile.Open(silo.PathOf(OfflineTask.StateFile), isCertified: false);
+        state.Progress = progress;
         return new(
             state.Cluster,
             state.CopyTo(storage.Create()),

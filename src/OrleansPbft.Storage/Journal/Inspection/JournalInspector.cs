@@ -31,14 +31,14 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
     /// <exception cref="IOException">
     /// A file cannot be read, or the running replica has deleted a file during the inspection.
     /// </exception>
-    public JournalReport Inspect()
+    public JournalReport Inspect(OfflineProgress? progress = null)
     {
         // While the owner writes, a later part of a file may be newer than an earlier one, which looks like damage.
         // Real damage is still there when it is read again.
-        var report = InspectOnce();
+        var report = InspectOnce(progress);
         for (var i = 1; i < MaxReads && report.Health == JournalHealth.Damaged; i++)
         {
-            var again = InspectOnce();
+            var again = InspectOnce(progress);
             if (again.Problem == report.Problem)
                 break;
             report = again;
@@ -131,7 +131,7 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
 
     private static string OwnMessageNote(ReadOnlyMemory<byte> envelope) => envelope.IsEmpty ? ", its own" : "";
 
-    private JournalReport InspectOnce()
+    private JournalReport InspectOnce(OfflineProgress? progress)
     {
         var names = _storage.List();
         var owner = names.Contains(FileNames.Owner, StringComparer.Ordinal) ? _storage.ReadOwner() : null;
@@ -155,7 +155,7 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
                 Owner = owner,
             };
         var (segments, problem) = ReadSegments(layout);
-        problem ??= FindProblem(layout);
+        problem ??= FindProblem(layout, progress);
         var report = Report(
             problem is not null ? JournalHealth.Damaged
                 : layout.Torn is null ? JournalHealth.Sound
@@ -236,7 +236,7 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
     /// Decodes every record and verifies every row that a restart needs, to find problems that the segments' checksums
     /// do not show.
     /// </summary>
-    private string? FindProblem(JournalLayout layout)
+    private string? FindProblem(JournalLayout layout, OfflineProgress? progress)
     {
         using var rows = new BufferedStateStorage(_stateStorage.CreateEngine(isReadOnly: true));
         var store = new StateStore(rows);
@@ -245,9 +245,10 @@ internal sealed class JournalInspector(IJournalStorage storage, IJournalStorage?
             _ = new RecoveredRecords(_storage, layout, store, layout.Segments[0].Cluster).Count();
             if (layout.Snapshot?.Sequence > (store.State?.Sequence ?? SequenceNumber.Zero))
                 throw new DamagedStateException("It is missing, older than the journal, or was being fetched.");
-            store.State?.Verify();
-            if (store.State is not null)
-                StateStore.CountRows(rows.Current); // also reads the stored checkpoint deltas, unlike Verify
+            if (store.State is not { } state)
+                return null;
+            (progress?.Watch("checking the state", state) ?? state).Verify();
+            StateStore.CountRows(rows.Current); // also reads the stored checkpoint deltas, unlike Verify
             return null;
         }
         catch (JournalDamagedException damage)
