@@ -98,7 +98,8 @@ internal static class UpgradeCommand
                     $"It reads all {data.Entries} entries of the state at {data.Id.Sequence}, and "
                         + (removals is [] ? "loses no value of a grain." : "makes these removals:"),
                     .. removals.Select(static removal => $"  * {removal}"),
-                    .. result.Report,
+                    .. result.Report is [] ? [] : (string[])["After the upgrade:"],
+                    .. result.Report.Select(static work => $"  * {work}"),
                     "One member runs 'cluster upgrade propose'. Before you approve that, install this build so that the silo's next start runs it.",
                     "In a folder of 'cluster start', give that command the new build instead, once the silos have ended.",
                 ],

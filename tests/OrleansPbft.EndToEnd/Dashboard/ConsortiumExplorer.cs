@@ -63,6 +63,8 @@ internal sealed class ConsortiumExplorer(DashboardPage dashboard, ClusterInfo cl
         await Expect(History.First).ToContainTextAsync("by kim@gallery, says silo@gallery");
         await Expect(History.First).ToContainTextAsync("4000 → 4500");
         await Expect(Page.Locator("#grain-calls")).ToContainTextAsync("ada@gallery");
+        var callId = await History.First.Locator(".origin .mono").InnerTextAsync();
+        await Expect(Page.Locator("#grain-calls tr", new() { HasText = callId })).ToContainTextAsync("kim@gallery");
         await ScreenshotTests.TakeIfWantedAsync(Page, "dashboard-grain.png");
         await DashboardPage.SaveWideAndNarrowAsync(Page, "explorer-grain");
     }

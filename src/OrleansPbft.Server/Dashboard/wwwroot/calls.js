@@ -65,12 +65,16 @@ function describeQuarantines(replicas) {
 }
 
 function showCalls(operations) {
-  return operations.length === 0 ? null : tableOf(['time', 'trace', 'caller', 'call', 'steps', 'outcome'], operations.flatMap((operation) => operation.calls.map((call, i) => [
-    ...(i === 0 ? [time(operation.time), linkToTrace(operation.sequence), showCaller(operation)] : ['', '', '']),
+  return operations.length === 0 ? null : tableOf(['time', 'trace', 'caller', 'call id', 'call', 'steps', 'outcome'], operations.flatMap((operation) => operation.calls.map((call, i) => [
+    ...(i === 0 ? [time(operation.time), linkToTrace(operation.sequence), showCaller(operation), showCallId(operation)] : ['', '', '', '']),
     el('span', { class: 'call mono' }, call.depth === 0 ? '' : `${'\u00a0\u00a0'.repeat(call.depth - 1)}└\u00a0`, linkToGrain(call.grain, call.key), showText(`.${call.method}`)),
     count(call.steps),
     typeof call.error === 'string' ? el('span', { class: 'failure' }, showText(call.error)) : 'done',
   ])));
+}
+
+function showCallId({ callId }) {
+  return typeof callId === 'string' ? el('span', { class: 'mono' }, showText(callId)) : '';
 }
 
 function showCaller({ caller }) {

@@ -108,12 +108,13 @@ function note(text) {
   return el('p', { class: 'note' }, text);
 }
 
-function showOrigin({ caller, callingGrain, cause, source }) {
+function showOrigin({ caller, callId, callingGrain, cause, source }) {
   const signer = caller?.clientName ?? `the key ${shortDigest(caller?.client)}`;
   const [type, ...key] = callingGrain?.split('/') ?? [];
   return el('p', { class: 'origin' },
     ...(caller ? ['by ', el('b', { title: `Signed by ${caller.client}` }, showText(caller.user ?? signer)), caller.user ? `, says ${signer} ` : ' '] : []),
     ...(caller?.relay ? [`(signed by the user, relayed by ${caller.relayName ?? `the key ${shortDigest(caller.relay)}`}) `] : []),
+    ...(typeof callId === 'string' ? ['with the call id ', el('span', { class: 'mono' }, showText(callId)), ' '] : []),
     ...(callingGrain ? ['through ', linkToGrain(type, key.join('/')), ' '] : []),
     ...(Object.hasOwn(causes, cause) ? [`${causes[cause]} `, source ? showText(source) : null] : []));
 }
