@@ -1,31 +1,39 @@
 using System.Security.Cryptography;
 using System.Text;
 using Microsoft.EntityFrameworkCore;
-using Microsoft.EntityFrameworkCore.Metadata;
 using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Projections;
 
 /// <summary>What one change of grain data means for one table.</summary>
-/// <param name="Id">The <see cref="ProjectedRow.Id"/>.</param>
-/// <param name="Row">The new row; null to delete the row, or all rows of a cleared collection.</param>
-/// <param name="Refusal">If not null, the change is not applied, but recorded as refused for this reason.</param>
+/// <param name="Id">Identifies the value. For a value with one row, it is the <see cref="ProjectedRow.Id"/>.</param>
+/// <param name="Rows">What replaces the value's rows, or all rows of a cleared collection.</param>
+/// <param name="Refusal">If not null, the value is recorded as refused for this reason.</param>
 internal sealed record MappedChange(
     Mapping Mapping,
     ValueLocation Location,
     Guid Id,
-    ProjectedRow? Row,
+    ProjectedRow[] Rows,
     string? Refusal
-);
-
-/// <summary>Copies the fields, a state or a collection of all grains of one type into a database table.</summary>
-/// <param name="map">Creates the row from a grain's key and a value of the codec's type.</param>
-internal abstract class Mapping(string source, Type rowType, Codec codec, Func<string, object?, ProjectedRow?> map)
+)
 {
-    private (IProperty Property, int Scale)[] _scales = [];
+    /// <summary>True if the database does not even let the value's old rows go.</summary>
+    public bool IsStuck { get; private init; }
 
+    /// <summary>Asks less of the database each time: to store the substitutes, to delete the old rows, and nothing.</summary>
+    public MappedChange Refuse(string reason) =>
+        Rows is [] ? this with { IsStuck = true, Refusal = $"The old row could not be deleted. {reason}" }
+        : Refusal is null ? this with { Rows = Mapping.Substitute(Rows), Refusal = reason }
+        : this with { Rows = [] };
+}
+
+/// <summary>Copies some data of all grains of one type into a database table.</summary>
+/// <param name="map">Creates the rows from a grain's key and the bytes of a value.</param>
+internal abstract class Mapping(string source, Type rowType, Func<string, byte[], ValueReader, ProjectedRow[]> map)
+{
     /// <summary>
-    /// Names the data to copy: the grain type, a slash, and the stored name of the fields, state or collection.
+    /// Names the data to copy: the grain type, a slash, and the stored name of the fields, state or collection,
+    /// or <see cref="ValueSource.History"/>.
     /// </summary>
     public string Source => source;
 
@@ -41,9 +49,10 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
     {
         var entity = database.Model.FindEntityType(rowType)
             ?? throw new InvalidOperationException($"Add a DbSet<{rowType.Name}> to {database.GetType().Name}.");
-        string[] uniqueColumns = source.EndsWith('/')
-            ? [nameof(ProjectedRow.Id)]
-            : [nameof(ProjectedRow.Id), nameof(ProjectedRow.GrainKey), nameof(ProjectedRow.GrainHash)];
+        string[] uniqueColumns =
+            source.EndsWith('/') || rowType.IsAssignableTo(typeof(EntryRow))
+                ? [nameof(ProjectedRow.Id)]
+                : [nameof(ProjectedRow.Id), nameof(ProjectedRow.GrainKey), nameof(ProjectedRow.GrainHash)];
         if (entity.GetReferencingForeignKeys().FirstOrDefault(static key => !key.IsOwnership) is { } foreignKey)
             throw new InvalidOperationException(
                 $"{foreignKey.DeclaringEntityType.ClrType.Name} has a foreign key to {rowType.Name}, whose rows the projection adds and deletes in any order. Remove the foreign key, and join by GrainHash or GrainKey."
@@ -59,7 +68,6 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             throw new InvalidOperationException(
                 $"{rowType.Name} has a unique index or key on {string.Join(", ", violable)}. Two rows can have the same value for a moment, even if two grains never have. Use an index that is not unique."
             );
-        _scales = ColumnRules.ListScales(database, entity);
     }
 
     /// <summary>Maps the last change of each value of this mapping's source, the newest first.</summary>
@@ -74,24 +82,27 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
             if (changedSource != source || !mapped.Add(location.Text))
                 continue;
             var id = HashOf(location.Text);
-            var (row, refusal) = TryMap(location.Grain.Key, value, reader);
-            if (row is not null)
+            var (rows, refusal) = TryMap(location.Grain.Key, value, reader);
+            for (var number = 0; number < rows.Length; number++)
             {
                 if (grain.Key != location.Grain.Key)
                     grain = (location.Grain.Key, HashOf(location.Grain.Key));
-                row.Id = id;
+                var row = rows[number];
+                row.Id = number == 0 ? id : HashOf($"{number}#{location.Text}");
                 row.GrainKey = location.Grain.Key;
                 row.GrainHash = grain.Hash;
                 row.CollectionId = location.CollectionId;
                 row.Generation = generation;
+                (row as EntryRow)?.EntryId = id;
             }
 
-            yield return new(this, location, id, row, refusal);
+            yield return new(this, location, id, rows, refusal);
         }
     }
 
-    /// <summary>Applies changes of distinct rows to the table, in the context's transaction.</summary>
-    public abstract Task WriteAsync(DbContext database, IEnumerable<MappedChange> changes, CancellationToken stop);
+    /// <summary>Applies changes of distinct values to the table, in the context's transaction.</summary>
+    /// <returns>The changes, with a refusal for each one whose rows the database did not keep exactly.</returns>
+    public abstract Task<MappedChange[]> WriteAsync(DbContext database, MappedChange[] changes, CancellationToken stop);
 
     /// <summary>Deletes the rows that a complete fill has neither written nor recorded as refused.</summary>
     public abstract Task SweepAsync(
@@ -101,75 +112,20 @@ internal abstract class Mapping(string source, Type rowType, Codec codec, Func<s
         CancellationToken stop
     );
 
+    /// <summary>Returns what takes the place of rows that are refused.</summary>
+    public virtual ProjectedRow[] Substitute(ProjectedRow[] refused) => [];
+
     protected static Guid HashOf(string text) => new(SHA256.HashData(Encoding.UTF8.GetBytes(text)).AsSpan(0, 16));
 
-    private (ProjectedRow? Row, string? Refusal) TryMap(string key, FeedValue value, ValueReader reader)
+    private (ProjectedRow[] Rows, string? Refusal) TryMap(string key, FeedValue value, ValueReader reader)
     {
-        if (value.Bytes is null)
-            return (null, value.Problem);
         try
         {
-            var row = map(key, reader.ReadFeed(codec, value.Bytes));
-            return row is not null && ColumnRules.FindRounding(_scales, row) is { } rounding
-                ? (null, rounding)
-                : (row, null);
+            return value.Bytes is null ? ([], value.Problem) : (map(key, value.Bytes, reader), null);
         }
         catch (Exception failure) when (failure is not OutOfMemoryException)
         {
-            return (null, $"The mapping function failed: {failure.Message}");
+            return ([], $"The mapping function failed: {failure.Message}");
         }
     }
-}
-
-internal sealed class Mapping<TRow>(string source, Codec codec, Func<string, object?, TRow?> map)
-    : Mapping(source, typeof(TRow), codec, map)
-    where TRow : ProjectedRow
-{
-    public override async Task WriteAsync(DbContext database, IEnumerable<MappedChange> changes, CancellationToken stop)
-    {
-        // Without an upsert, a row is replaced by deleting and adding it.
-        var upsert = Upsert.For(database, RowType);
-        List<ProjectedRow> written = [];
-        List<Guid> deleted = [];
-        List<ValueLocation> cleared = [];
-        foreach (var change in changes.Where(static change => change.Refusal is null))
-        {
-            if (change.Location.IsClearing)
-                cleared.Add(change.Location);
-            else if (change.Row is null || upsert is null)
-                deleted.Add(change.Id);
-            if (change.Row is not null)
-                written.Add(change.Row);
-        }
-
-        if (deleted.Count > 0)
-            await Rows(database).Where(row => EF.Parameter(deleted).Contains(row.Id)).ExecuteDeleteAsync(stop);
-        if (upsert is null)
-        {
-            database.AddRange(written);
-            await database.SaveChangesAsync(stop);
-        }
-        else
-        {
-            await upsert.ExecuteAsync(written, stop);
-        }
-
-        foreach (var location in cleared)
-        {
-            var (hash, id) = (HashOf(location.Grain.Key), location.CollectionId);
-            await Rows(database).Where(row => row.GrainHash == hash && row.CollectionId == id).ExecuteDeleteAsync(stop);
-        }
-    }
-
-    public override Task SweepAsync(
-        DbContext database,
-        long generation,
-        IQueryable<RefusedRow> refused,
-        CancellationToken stop
-    ) =>
-        Rows(database)
-            .Where(row => row.Generation != generation && !refused.Any(entry => entry.RowId == row.Id))
-            .ExecuteDeleteAsync(stop);
-
-    private static IQueryable<TRow> Rows(DbContext database) => database.Set<TRow>().IgnoreQueryFilters();
 }

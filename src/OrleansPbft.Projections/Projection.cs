@@ -1,3 +1,5 @@
+using System.Data.Common;
+using System.Runtime.ExceptionServices;
 using System.Threading.Channels;
 using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.DependencyInjection;
@@ -38,6 +40,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     private readonly IServiceProvider _services;
     private readonly ProjectionStore _store;
     private readonly ProjectionMonitor _monitor;
+    private readonly HistoryExpiry _expiry;
     private readonly ILogger _log;
     private readonly bool _createsTables;
     private PbftClient? _ownClient;
@@ -50,8 +53,16 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     {
         var databases = services.GetRequiredService<IDbContextFactory<TContext>>();
         _log = services.GetRequiredService<ILogger<Projection<TContext>>>();
-        _store = new(Name, async stop => await databases.CreateDbContextAsync(stop), definition.Mappings, _log);
-        _monitor = new(Name, this, services.GetService<TimeProvider>() ?? TimeProvider.System);
+        _store = new(
+            Name,
+            async stop => await databases.CreateDbContextAsync(stop),
+            definition.Mappings,
+            definition.Lease,
+            _log
+        );
+        var time = services.GetService<TimeProvider>() ?? TimeProvider.System;
+        _monitor = new(Name, this, time);
+        _expiry = new(_store, [.. definition.Mappings.OfType<IExpiringMapping>()], time);
         _services = services;
         _definition = definition;
         _createsTables = createsTables;
@@ -116,11 +127,16 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
     /// <inheritdoc cref="WaitUntilCurrentAsync" path="/param|/exception"/>
     public async Task<long> RetryRefusedAsync(CancellationToken cancellationToken = default)
     {
-        await WaitUntilAsync(static _ => Task.FromResult(true), cancellationToken); // the tables exist from then on
-        await _store.RequestRetriesAsync(cancellationToken);
+        await WaitUntilAsync(RequestAsync, cancellationToken); // the tables exist once there is a connection
         Raise(ref _retryRequested);
         await WaitUntilAsync(async _ => await _store.ListRetriesAsync(cancellationToken) is [], cancellationToken);
         return await WaitUntilCurrentAsync(cancellationToken);
+
+        async Task<bool> RequestAsync(Connection _)
+        {
+            await _store.RequestRetriesAsync(cancellationToken);
+            return true;
+        }
     }
 
     /// <summary>Reports the projection's health, without asking the cluster or the database.</summary>
@@ -252,6 +268,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             if (waitedAt is null)
                 _monitor.OnBehind(await reader.GetLatestAsync(stop));
             _monitor.OnStored(stored);
+            stored = await _expiry.RunAsync(reader, stored, stop);
             var retried = await ReadRetriesAsync(reader, stored, stop);
             if (retried is not null)
                 stored = await ApplyAsync(stored, retried, reader, stop);
@@ -311,7 +328,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             throw new InvalidOperationException(
                 $"The tables belong to the cluster {stored.Cluster}, and this process follows {connection.Cluster}. Give it another database. To move the tables to this cluster, stop their other processes, and delete the row {Name} of {nameof(ProjectionPosition)}."
             );
-        if (stored.Version < _definition.Version)
+        if (_definition.Supersedes(stored))
             return false;
         if (!_definition.Matches(stored))
             throw new InvalidOperationException(
@@ -463,6 +480,11 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
             catch (PbftMigrationPendingException)
             {
                 return false; // the feed answers again when the scan has ended, and Failure reports the refusal meanwhile
+            }
+            catch (InvalidOperationException wrapper) when (wrapper.InnerException is DbException cause)
+            {
+                ExceptionDispatchInfo.Throw(cause); // an execution strategy wraps the errors that it takes for transient
+                throw;
             }
         }
     }

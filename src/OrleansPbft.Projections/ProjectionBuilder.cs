@@ -9,6 +9,9 @@ namespace OrleansPbft;
 /// </summary>
 public sealed class ProjectionBuilder
 {
+    /// <summary>Marks tables whose rows were read back. Those of 1.0.0-rc.4 may be wrong, and are filled again.</summary>
+    private const string Checked = "checked: ";
+
     internal ProjectionBuilder() { }
 
     /// <summary>
@@ -34,7 +37,12 @@ public sealed class ProjectionBuilder
     internal string[] Sources => [.. Mappings.Select(static mapping => mapping.Source).Distinct()];
 
     /// <inheritdoc cref="ProjectionPosition.Source"/>
-    internal string Description =>
+    internal string Description => $"{Checked}{Tables}";
+
+    /// <summary>For how long PostgreSQL lets a process that has fallen silent keep the others out.</summary>
+    internal TimeSpan Lease { get; set; } = TimeSpan.FromSeconds(30);
+
+    private string Tables =>
         string.Join(
             ' ',
             Mappings.Select(static mapping => $"{mapping.Source}={mapping.RowType.Name}").Order(StringComparer.Ordinal)
@@ -50,6 +58,9 @@ public sealed class ProjectionBuilder
         where TGrain : IReplicatedGrain => new(this, GrainInterface.Of(typeof(TGrain)).Name);
 
     internal bool Matches(ProjectionPosition stored) => stored.Version == Version && stored.Source == Description;
+
+    internal bool Supersedes(ProjectionPosition stored) =>
+        stored.Version < Version || (stored.Version == Version && stored.Source == Tables);
 }
 
 /// <summary>Maps the values of one type of grains. Each class of rows belongs to one mapping.</summary>
@@ -95,24 +106,66 @@ public sealed class GrainProjectionBuilder
     public GrainProjectionBuilder MapCollection<TEntry, TRow>(string name, Func<string, TEntry, TRow?> map)
         where TRow : ProjectedRow => Add(CollectionHeader.MemberOf(name), map);
 
+    /// <summary>
+    /// Maps each entry of the grains' histories to any number of rows. The class must also let the client read
+    /// <see cref="GrainData.History"/>. Rows go when their entries are erased or expire.
+    /// </summary>
+    /// <param name="map">
+    /// Creates the rows from the grain's key and the entry, which has no events. The projection then sets the columns of
+    /// <see cref="HistoryRow"/>.
+    /// </param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="ArgumentException">The class of rows has a mapping already.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="map"/> is null.</exception>
+    public GrainProjectionBuilder MapHistory<TRow>(Func<string, HistoryEntry, IEnumerable<TRow>> map)
+        where TRow : HistoryRow
+    {
+        ArgumentNullException.ThrowIfNull(map);
+        return Add(new HistoryMapping<TRow>(_grain, map));
+    }
+
+    /// <summary>
+    /// Keeps a row for each version of some members, with the period in which it was valid. The versions come from the
+    /// grains' histories, as in <see cref="MapHistory"/>.
+    /// </summary>
+    /// <param name="members">The names that the history uses: <c>holder</c> for a field, and <c>state.holder</c> in a state.</param>
+    /// <returns>This builder.</returns>
+    /// <exception cref="ArgumentException">The class of rows has a mapping already, or no member is named.</exception>
+    /// <exception cref="ArgumentNullException"><paramref name="members"/> is null.</exception>
+    public GrainProjectionBuilder MapVersions<TRow>(params string[] members)
+        where TRow : VersionRow, new()
+    {
+        ArgumentNullException.ThrowIfNull(members);
+        return members is [] || Array.Exists(members, string.IsNullOrWhiteSpace)
+            ? throw new ArgumentException("Name at least one member, such as state.holder.", nameof(members))
+            : Add(new VersionMapping<TRow>(_grain, [.. members.Distinct()]));
+    }
+
     private GrainProjectionBuilder Add<TValue, TRow>(string member, Func<string, TValue, TRow?> map)
         where TRow : ProjectedRow
     {
         ArgumentNullException.ThrowIfNull(map);
-        if (_projection.Mappings.Exists(static mapping => mapping.RowType.Name == typeof(TRow).Name))
-            throw new ArgumentException(
-                $"{typeof(TRow).Name} is already mapped. Give each mapping its own row class, with a unique name.",
-                nameof(map)
-            );
         var codec = Codecs.For(map.Method.Module.Assembly).Of<TValue>();
         if (
             Codecs.Walk(typeof(TValue).Name, codec).FirstOrDefault(static part => part.Codec.Problem is not null) is
             (var path, { } unsupported)
         )
             throw new ArgumentException($"{path} {unsupported.Problem}", nameof(map));
-        _projection.Mappings.Add(
-            new Mapping<TRow>($"{_grain}/{member}", codec, (key, value) => map(key, (TValue)value!))
+        return Add(
+            new TableMapping<TRow>($"{_grain}/{member}", (key, bytes, reader) =>
+                map(key, (TValue)reader.ReadFeed(codec, bytes)!) is { } row ? [row] : []
+            )
         );
+    }
+
+    private GrainProjectionBuilder Add(Mapping map)
+    {
+        if (_projection.Mappings.Exists(other => other.RowType.Name == map.RowType.Name))
+            throw new ArgumentException(
+                $"{map.RowType.Name} is already mapped. Give each mapping its own row class, with a unique name.",
+                nameof(map)
+            );
+        _projection.Mappings.Add(map);
         return this;
     }
 }

@@ -19,14 +19,15 @@ internal sealed class ProjectionStore(
     string name,
     Func<CancellationToken, Task<DbContext>> open,
     List<Mapping> mappings,
+    TimeSpan lease,
     ILogger log
 )
 {
     private const int MaxReasonChars = 1000;
     private const int MaxRetriedAtOnce = 256;
 
-    // Up to this many rows that seem invalid are still tried, because the database's own verdict is certain.
-    private const int MaxTriedSuspects = 4;
+    // So few rows with a bad one among them are tried one by one. If most are bad, halving would double the attempts.
+    private const int MaxTriedSingly = 8;
 
     private string[] _tables = []; // of the mappings, quoted
 
@@ -120,6 +121,21 @@ internal sealed class ProjectionStore(
         );
     }
 
+    /// <inheritdoc cref="IExpiringMapping.ExpireAsync" path="/param"/>
+    public Task<ProjectionPosition> ExpireAsync(
+        ProjectionPosition stored,
+        IExpiringMapping mapping,
+        DateTime horizon,
+        DateTime now,
+        CancellationToken stop
+    ) =>
+        CommitAsync(
+            stored,
+            static _ => { },
+            (database, next) => mapping.ExpireAsync(database, horizon, now, next.Generation, stop),
+            stop
+        );
+
     public async Task RequestRetriesAsync(CancellationToken stop)
     {
         await using var database = await open(stop);
@@ -193,11 +209,7 @@ internal sealed class ProjectionStore(
         }
     }
 
-    /// <summary>Writes rows in one transaction. If the database refuses that, finds the rows by bisection.</summary>
-    /// <remarks>
-    /// Each half has its own transaction, and not a savepoint, because some refusals break the connection, and deferred
-    /// constraints are checked only by a commit. Only the last transaction advances the position.
-    /// </remarks>
+    /// <summary>Writes changes in one transaction. If the database refuses that, finds the changes that it does not take.</summary>
     private async Task<ProjectionPosition> WriteOrSplitAsync(
         ProjectionPosition stored,
         MappedChange[] rows,
@@ -207,71 +219,97 @@ internal sealed class ProjectionStore(
     {
         try
         {
-            stored = await CommitAsync(
-                stored,
-                end.CopyTo,
-                (database, next) => WriteAsync(database, next, rows, stop),
-                stop
-            );
+            return await WriteAsync(stored, rows, end, stop);
         }
-        catch (Exception failure) when (IsRefusal(failure) && Array.Exists(rows, static row => row.Refusal is null))
+        catch (Exception failure) when (IsRefusal(failure) && rows is not [])
         {
-            if (rows is [var refused])
+            // Clearing a collection also deletes the refusals of its entries, so it comes last.
+            foreach (var part in rows.GroupBy(static row => row.Location.IsClearing))
+                stored = await SplitAsync(stored, [.. part], Unmoved(stored, end), stop);
+            return await WriteAsync(stored, [], end, stop);
+        }
+    }
+
+    /// <remarks>
+    /// Each attempt has its own transaction, and not a savepoint, because some refusals break the connection, and deferred
+    /// constraints are checked only by a commit. The refusals are written together, so a bad row costs no flush.
+    /// </remarks>
+    private async Task<ProjectionPosition> SplitAsync(
+        ProjectionPosition stored,
+        MappedChange[] rows,
+        FeedCursor cursor,
+        CancellationToken stop
+    )
+    {
+        List<MappedChange> refused = [];
+        Stack<MappedChange[]> parts = new([rows]);
+        while (parts.TryPop(out var part))
+        {
+            try
             {
-                var reason = $"The database has refused the row: {failure.GetBaseException().Message}";
-                return await WriteOrSplitAsync(stored, [refused with { Refusal = reason }], end, stop);
+                stored = await WriteAsync(stored, part, cursor, stop);
             }
-
-            if (await PredictRefusalsAsync(rows, stop) is { } predicted)
-                return await WriteOrSplitAsync(stored, predicted, end, stop);
-
-            var half = rows.Length / 2;
-            stored = await WriteOrSplitAsync(stored, rows[..half], Unmoved(stored, end), stop);
-            return await WriteOrSplitAsync(stored, rows[half..], end, stop);
+            catch (Exception failure) when (IsRefusal(failure) && Array.Exists(part, static row => !row.IsStuck))
+            {
+                if (part is [var single])
+                    refused.Add(
+                        single.Refuse($"The database has refused the row: {failure.GetBaseException().Message}")
+                    );
+                else
+                    foreach (
+                        var half in part.Chunk(part.Length <= MaxTriedSingly ? 1 : (part.Length + 1) / 2).Reverse()
+                    )
+                        parts.Push(half);
+            }
         }
 
-        if (Array.Find(rows, static row => row.Refusal is not null) is { Refusal: { } refusal } first)
+        return refused is [] ? stored : await SplitAsync(stored, [.. refused], cursor, stop);
+    }
+
+    private async Task<ProjectionPosition> WriteAsync(
+        ProjectionPosition stored,
+        MappedChange[] rows,
+        FeedCursor cursor,
+        CancellationToken stop
+    )
+    {
+        List<MappedChange> written = [];
+        stored = await CommitAsync(
+            stored,
+            cursor.CopyTo,
+            async (database, next) =>
+            {
+                written.Clear(); // the transaction may be retried
+                foreach (var table in rows.GroupBy(static row => row.Mapping))
+                    written.AddRange(await table.Key.WriteAsync(database, [.. table], stop));
+                await RecordRefusalsAsync(database, next, written, stop);
+            },
+            stop
+        );
+        if (written.Find(static row => row.Refusal is not null) is { Refusal: { } refusal } first)
             log.RowRefused(name, first.Mapping.RowType.Name, first.Location.Grain, stored.RefusedCount, refusal);
         return stored;
     }
 
-    /// <summary>Marks the rows that violate the <see cref="ColumnRules"/> as refused; null if they are few.</summary>
-    private async Task<MappedChange[]?> PredictRefusalsAsync(MappedChange[] rows, CancellationToken stop)
-    {
-        await using var database = await open(stop);
-        var violations = Array.ConvertAll(rows, change =>
-            change is { Refusal: null, Row: { } row }
-                ? ColumnRules.FindViolation(database, change.Mapping.RowType, row)
-                : null
-        );
-        if (violations.Count(static violation => violation is not null) <= MaxTriedSuspects)
-            return null;
-        return [.. rows.Zip(violations, static (row, violation) => row with { Refusal = row.Refusal ?? violation })];
-    }
-
-    private async Task WriteAsync(
+    private async Task RecordRefusalsAsync(
         DbContext database,
         ProjectionPosition next,
-        MappedChange[] rows,
+        List<MappedChange> rows,
         CancellationToken stop
     )
     {
-        var refusals = Array.FindAll(rows, static row => row.Refusal is not null);
-        var hasRefusals = next.RefusedCount > 0 || refusals.Length > 0;
+        var refusals = rows.FindAll(static row => row.Refusal is not null);
+        if (next.RefusedCount == 0 && refusals is [])
+            return;
         var removed = 0;
         foreach (var table in rows.GroupBy(static row => row.Mapping))
         {
-            await table.Key.WriteAsync(database, table, stop);
-            if (!hasRefusals)
-                continue;
             var ids = table.Select(static row => row.Id).ToList();
             removed += await Refused(database, table.Key)
                 .Where(entry => EF.Parameter(ids).Contains(entry.RowId))
                 .ExecuteDeleteAsync(stop);
         }
 
-        if (!hasRefusals)
-            return;
         database.AddRange(refusals.Select(row => Describe(row, next.Generation)));
         await database.SaveChangesAsync(stop);
 
@@ -283,7 +321,7 @@ internal sealed class ProjectionStore(
                 .ExecuteDeleteAsync(stop);
         }
 
-        if (removed + refusals.Length > 0)
+        if (removed + refusals.Count > 0)
             next.RefusedCount = await Refused(database).LongCountAsync(stop);
     }
 
@@ -317,6 +355,7 @@ internal sealed class ProjectionStore(
             {
                 database.ChangeTracker.Clear();
                 await using var transaction = await database.Database.BeginTransactionAsync(stop);
+                await LimitSilenceAsync(database, stop);
                 var next = stored?.Copy() ?? new() { Name = name };
                 database.Entry(next).State = stored is null ? EntityState.Added : EntityState.Unchanged;
                 advance(next);
@@ -327,6 +366,28 @@ internal sealed class ProjectionStore(
                 await transaction.CommitAsync(stop);
                 return next.Copy();
             });
+    }
+
+    /// <summary>Has PostgreSQL end this transaction if its process vanishes. By default, its locks would last for hours.</summary>
+    /// <remarks>The first setting holds between two statements, and the others while the server sends or receives one.</remarks>
+    private Task LimitSilenceAsync(DbContext database, CancellationToken stop)
+    {
+        var (milliseconds, seconds) = (
+            $"{(int)lease.TotalMilliseconds}",
+            $"{Math.Max(1, (int)lease.TotalSeconds / 3)}"
+        );
+        return database.Database.ProviderName != Upsert.PostgreSql
+            ? Task.CompletedTask
+            : database.Database.ExecuteSqlAsync(
+                $"""
+                SELECT set_config('idle_in_transaction_session_timeout', {milliseconds}, true),
+                    set_config('tcp_user_timeout', {milliseconds}, true),
+                    set_config('tcp_keepalives_idle', {seconds}, true),
+                    set_config('tcp_keepalives_interval', {seconds}, true),
+                    set_config('tcp_keepalives_count', '2', true)
+                """,
+                stop
+            );
     }
 
     private IQueryable<RefusedRow> Refused(DbContext database)

@@ -4,8 +4,8 @@ using Microsoft.EntityFrameworkCore;
 namespace OrleansPbft;
 
 /// <summary>
-/// A change that a projection has skipped and recorded, because the database refused the row, the mapping function
-/// threw, or the value could not be read. The projected table keeps the row's earlier contents, if it had any.
+/// A change that a projection has skipped and recorded, because the database refused the row or would have changed
+/// it, the mapping function threw, or the value could not be read. The projected table lacks the row.
 /// </summary>
 /// <remarks>
 /// The projection tries again when the value changes, when it fills its tables, and after
@@ -28,7 +28,7 @@ public sealed class RefusedRow
     [MaxLength(200)]
     public string RowType { get; internal set; } = "";
 
-    /// <summary>The <see cref="ProjectedRow.Id"/> of the row that is missing or out of date.</summary>
+    /// <summary>The <see cref="ProjectedRow.Id"/> of the row that is missing, or the <see cref="EntryRow.EntryId"/> of such rows.</summary>
     public Guid RowId { get; internal set; }
 
     /// <summary>The type and the key of the grain, such as <c>Shop/berlin</c>. U+0000 is shown as U+FFFD.</summary>

@@ -19,6 +19,9 @@ internal sealed class Upsert(
     RelationalTypeMapping[]? arrayTypes
 )
 {
+    public const string PostgreSql = "Npgsql.EntityFrameworkCore.PostgreSQL";
+
+    private const string Sqlite = "Microsoft.EntityFrameworkCore.Sqlite";
     private const int MaxRowsInArrays = 4096;
 
     // SQLite searches all parameters of a statement for each name, so its statements must be short.
@@ -44,7 +47,7 @@ internal sealed class Upsert(
 
     /// <summary>
     /// Returns null for another provider, and for a class that needs more than one column for each property: a class
-    /// with inheritance, navigations, owned or complex types, shadow properties, or defaults in the database. In
+    /// with inheritance, navigations, owned or complex types, shadow properties, or identity columns. In
     /// PostgreSQL, each column must also have a scalar type.
     /// </summary>
     public static Upsert? For(DbContext database, Type rowType)
@@ -52,7 +55,7 @@ internal sealed class Upsert(
         var provider = database.Database.ProviderName;
         var entity = database.Model.FindEntityType(rowType)!;
         if (
-            provider is not (ColumnRules.PostgreSql or ColumnRules.Sqlite)
+            provider is not (PostgreSql or Sqlite)
             || entity.GetRootType().GetDirectlyDerivedTypes().Any()
             || entity.GetNavigations().Any()
             || entity.GetComplexProperties().Any()
@@ -65,15 +68,25 @@ internal sealed class Upsert(
             .ToArray();
         var isPlain = Array.TrueForAll(columns, static column =>
             !column.Property.IsShadowProperty()
-            && (column.Property.ValueGenerated == ValueGenerated.Never || column.Property.IsPrimaryKey())
+            && (
+                column.Property.ValueGenerated == ValueGenerated.Never
+                || column.Property.IsPrimaryKey()
+                || HasDefault(column.Property)
+            )
         );
         if (!isPlain)
             return null;
-        if (provider == ColumnRules.Sqlite)
+        if (provider == Sqlite)
             return new(database, mapping.Table, columns, arrayTypes: null);
         var arrays = columns.Select(column => FindArrayOf(database, column)).OfType<RelationalTypeMapping>().ToArray();
         return arrays.Length == columns.Length ? new(database, mapping.Table, columns, arrays) : null;
     }
+
+    /// <summary>True if the database has a value for a column that is left out. The projection must not leave it out.</summary>
+    public static bool HasDefault(IProperty property) =>
+        !property.IsShadowProperty()
+        && property.ValueGenerated == ValueGenerated.OnAdd
+        && (property.TryGetDefaultValue(out _) || property.GetDefaultValueSql() is not null);
 
     /// <summary>Adds or overwrites rows with distinct ids, in the context's transaction.</summary>
     public Task ExecuteAsync(List<ProjectedRow> rows, CancellationToken stop) =>

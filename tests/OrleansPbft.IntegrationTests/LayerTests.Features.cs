@@ -23,8 +23,8 @@ public sealed partial class LayerTests
         ("Migrations", ""),
         ("Indexes", "Migrations Schemas"),
         ("Streams", "Events Schemas"),
-        ("Feed", "Events Migrations Schemas"),
         ("History", "Events Outbox Schemas Streams"),
+        ("Feed", "Events History Migrations Schemas"),
         ("Owners", "History Indexes"),
     ];
 

@@ -361,10 +361,13 @@ internal static class HistoryJson
 
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
 
+    public static T Decode<T>(ReadOnlySpan<byte> json) =>
+        JsonSerializer.Deserialize<T>(json, Options) ?? throw new JsonException();
+
     /// <summary>Reads a page, and moves its <see cref="GrainHistoryPage.Retired"/> to its events.</summary>
     public static GrainHistoryPage Decode(ReadOnlySpan<byte> json)
     {
-        var page = JsonSerializer.Deserialize<GrainHistoryPage>(json, Options) ?? throw new JsonException();
+        var page = Decode<GrainHistoryPage>(json);
         if (page.Retired is not { } retired)
             return page;
         foreach (var published in page.Entries.SelectMany(static entry => entry.Events ?? []))

@@ -192,6 +192,12 @@ internal sealed class GrainClass
     /// <summary>True if changes to this class's grains are logged in the <see cref="ChangeFeed"/>.</summary>
     public bool IsFed => Array.Exists(_readers, static rule => rule.Data.HasFlag(GrainData.Changes));
 
+    /// <summary>True if the entries of its histories are logged there too, from FormatVersion 2 on.</summary>
+    public bool FeedsHistory =>
+        IsFed
+        && History is not null
+        && Array.Exists(_readers, static rule => !rule.OwnerOnly && rule.Data.HasFlag(GrainData.History));
+
     /// <summary>The methods with their access rules, sorted by name.</summary>
     public (GrainMethod Method, AccessRule Rule)[] Methods { get; }
 

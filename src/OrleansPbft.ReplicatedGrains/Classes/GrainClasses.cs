@@ -59,6 +59,14 @@ internal sealed class GrainClasses
                 .Select(static start => Encoding.UTF8.GetBytes(start + '/')),
         ];
 
+    /// <summary>Like <see cref="FedPrefixes"/>, for the entries of histories.</summary>
+    public byte[][] FedHistoryPrefixes =>
+        field ??= [
+            .. from grain in _all
+            where grain.FeedsHistory
+            select Encoding.UTF8.GetBytes($"{ValueLocation.HistoryEntries}{grain.Name}/"),
+        ];
+
     /// <summary>
     /// The names of the grain types whose code runs without limits, because their assembly is not woven.
     /// </summary>

@@ -168,7 +168,13 @@ internal sealed class StateView(GrainTransaction transaction, string call)
         try
         {
             var reader = new ValueReader(probe) { KnownMembers = [] };
-            var value = reader.ReadStored(source.Codec, stored, ValueUse.State, what);
+            var value = stored.IsEmpty
+                ? GrainFacet.CreateDefault(source.Codec)
+                : reader.ReadStored(source.Codec, stored, ValueUse.State, what);
+            if (stored.IsEmpty && probe.EnvironmentReads > 0)
+                throw new OperationRejectedException(
+                    "The state's default depends on the call, and the grain has not stored it yet. Call a method that uses the state."
+                );
             if (value is PartialFields fields)
                 value = AddDefaults(probe, source.Grain, path, fields);
             if (source.Facet?.Name == GrainFacet.Journal)

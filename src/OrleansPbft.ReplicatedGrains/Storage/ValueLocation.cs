@@ -18,23 +18,29 @@ internal sealed record ValueLocation(
     bool IsClearing
 )
 {
-    /// <summary>Parses the key of a grain's record, or a key that begins like a collection entry's.</summary>
+    public const string HistoryEntries = "~history/";
+
+    /// <summary>The <see cref="Collection"/> of a history's entries, which has a new id after each erasure.</summary>
+    public const string History = "/history";
+
+    /// <summary>Parses the key of a grain's record, or a key that begins like that of a collection's or a history's entry.</summary>
     /// <exception cref="FormatException">A segment of an entry's key is missing, or should be a number.</exception>
     public static ValueLocation Parse(string text)
     {
         var rest = text.AsSpan();
-        if (!rest.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
+        var isHistory = rest.StartsWith(HistoryEntries, StringComparison.Ordinal);
+        if (!isHistory && !rest.StartsWith(CollectionHeader.Entries, StringComparison.Ordinal))
             return new(text, GrainPath.Parse(text)!.Value, Collection: null, CollectionId: 0, IsClearing: false);
 
-        rest = rest[CollectionHeader.Entries.Length..];
+        rest = rest[(isHistory ? HistoryEntries : CollectionHeader.Entries).Length..];
         var name = TakeSegment(ref rest).ToString();
         var keyLength = int.Parse(TakeSegment(ref rest), CultureInfo.InvariantCulture);
         var grain = new GrainPath(name, rest[..keyLength].ToString());
         rest = rest[(keyLength + 1)..];
-        var collection = TakeSegment(ref rest).ToString();
+        var collection = isHistory ? History : TakeSegment(ref rest).ToString();
         var isClearing = !rest.Contains('/');
         var id = long.Parse(isClearing ? rest : TakeSegment(ref rest), CultureInfo.InvariantCulture);
-        return new(text, grain, collection, id, isClearing);
+        return new(text, grain, collection, isHistory ? id + 1 : id, isClearing);
     }
 
     private static ReadOnlySpan<char> TakeSegment(scoped ref ReadOnlySpan<char> rest)
@@ -52,17 +58,26 @@ internal sealed record ValueLocation(
 /// <param name="Facet">The state or collection; null for the fields.</param>
 internal sealed record ValueSource(GrainClass Grain, GrainFacet? Facet)
 {
+    /// <summary>Names a class's history as a source. A colon and the names of members may follow, with commas.</summary>
+    public const string History = "$history";
+
+    /// <summary>Null unless the source is the history. Then these are the members whose versions its reader keeps.</summary>
+    public string[]? Versioned { get; init; }
+
+    public bool IsHistory => Versioned is not null;
+
     /// <summary>The name in the grain's <see cref="GrainRecord"/>.</summary>
-    public string Member => Facet?.Member ?? GrainRecord.Fields;
+    public string Member => IsHistory ? History : Facet?.Member ?? GrainRecord.Fields;
 
     public Codec Codec => Facet?.Codec ?? Grain.Fields;
 
     /// <summary>The beginning of the keys in the replicated state under which the data is stored.</summary>
-    public string Prefix => $"{(Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
+    public string Prefix =>
+        $"{(IsHistory ? ValueLocation.HistoryEntries : Collection is null ? "" : CollectionHeader.Entries)}{Grain.Name}/";
 
-    /// <summary>The name of the collection; null for the fields or a state.</summary>
+    /// <summary>The name of the collection; null for the fields, a state or the history.</summary>
     public string? Collection => Facet is { IsCollection: true } ? Facet.Name : null;
 
     public bool Includes(ValueLocation location) =>
-        location.Grain.Name == Grain.Name && location.Collection == Collection;
+        location.Grain.Name == Grain.Name && location.Collection == (IsHistory ? ValueLocation.History : Collection);
 }

@@ -12,6 +12,7 @@ using OrleansPbft.Client;
 using OrleansPbft.Projections;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
+using static OrleansPbft.ReplicatedGrains.Tests.ProjectionHosts<OrleansPbft.ReplicatedGrains.Tests.ProjectionRig.Stock>;
 using static OrleansPbft.ReplicatedGrains.Tests.ProjectionRig;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -29,7 +30,7 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
-    private List<RefusedRow> Refused => _rig.Query(static database => database.Set<RefusedRow>().ToList());
+    private List<RefusedRow> Refused => _rig.Refused;
 
     private int Items => _rig.Query(static database => database.Items.Count());
 
@@ -175,7 +176,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         Assert.Contains("No such\uFFFDitem.", reasons["ItemRow ProjectedGrain/mapping"]);
         Assert.Contains("Label", reasons["StateRow ProjectedGrain/label"]);
         Assert.Contains("Name", reasons["ItemRow ProjectedGrain/a"]);
-        Assert.Equal(41, Items); // including the earlier row of the refused change
+        Assert.Equal(40, Items); // without the earlier row of the refused change
         await WaitForMetricAsync(projection, "refused_rows", 4);
         Assert.Equal(HealthStatus.Degraded, await _rig.CheckHealthAsync());
         Assert.Equal(4, await projection.RetryRefusedAsync(Cancelled).InTime());
@@ -286,7 +287,7 @@ public sealed class ProjectionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task A_refill_whose_mapping_fails_keeps_the_rows()
+    public async Task A_refill_whose_mapping_fails_leaves_no_outdated_row()
     {
         await _rig.UseAsync("SQLite");
         await GrainOf("a").Fill(3);
@@ -297,7 +298,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         Upgrade();
 
         Assert.Equal(3, await WaitAsync(projection));
-        Assert.Equal(3, Items);
+        Assert.Equal(0, Items);
     }
 
     [Theory]
@@ -380,32 +381,61 @@ public sealed class ProjectionTests : IAsyncDisposable
         }
     }
 
-    [Theory]
-    [MemberData(nameof(Providers))]
-    public async Task Common_invalid_values_are_set_aside_without_trying_each_row(string provider)
+    [Fact]
+    public async Task A_process_that_vanishes_in_a_transaction_keeps_the_others_out_only_for_its_lease()
     {
-        await _rig.UseAsync(provider);
-        var local = DateTimeOffset.UnixEpoch.ToOffset(TimeSpan.FromHours(2));
-        _rig.MapItem = item =>
-            item.Value switch
-            {
-                2 => new() { Name = null! },
-                3 => new() { Name = "\0", Count = double.NaN },
-                4 => new()
-                {
-                    Name = "",
-                    Count = double.NaN,
-                    Opened = local,
-                },
-                _ => ItemRow.Of(item),
-            };
-        for (var count = 1; count <= 4; count++)
-            await GrainOf($"{count}").Fill(20, count);
+        await _rig.UseAsync("PostgreSQL");
+        await GrainOf("a").Put("tea", 1);
+        var frozen = new FreezeInterceptor();
+        await _rig.StartAsync(interceptor: frozen, map: static projection => MapItems(projection, leaseSeconds: 1));
+        await frozen.HasFrozen.InTime();
 
-        Assert.Equal(60, await WaitAsync(await _rig.StartAsync()));
+        var successor = await _rig.StartAsync(map: static projection => MapItems(projection, leaseSeconds: 30));
 
-        Assert.All(Refused, static row => Assert.Contains("cannot store", row.Reason));
-        Assert.Equal(20, Items);
+        Assert.Equal(0, await WaitAsync(successor));
+        Assert.Equal(1, Items);
+
+        static void MapItems(ProjectionBuilder projection, int leaseSeconds)
+        {
+            projection.Lease = TimeSpan.FromSeconds(leaseSeconds);
+            projection
+                .From<IProjectedGrain>()
+                .MapCollection("items", static (string _, KeyValuePair<string, int> item) => ItemRow.Of(item));
+        }
+    }
+
+    [Fact]
+    public async Task Tables_whose_rows_were_never_read_back_are_filled_again()
+    {
+        await _rig.UseAsync("SQLite");
+        await GrainOf("a").Put("tea", 1);
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a");
+        await _rig.StopAllAsync();
+
+        // What 1.0.0-rc.4 leaves behind.
+        _rig.Execute(
+            """
+            UPDATE "Items" SET "Count" = 7;
+            UPDATE "Positions" SET "Source" = 'ProjectedGrain/items/=ItemRow ProjectedGrain/state=StateRow';
+            """
+        );
+
+        await _rig.AssertCurrentAsync(await _rig.StartAsync(), "a");
+    }
+
+    [Fact]
+    public async Task A_state_that_has_its_default_has_a_row_while_its_grain_exists()
+    {
+        await _rig.UseAsync("SQLite");
+        await GrainOf("before").Stash("tea");
+        var projection = await _rig.StartAsync();
+        await _rig.AssertCurrentAsync(projection, "before");
+
+        await GrainOf("after").Stash("tea");
+        await _rig.AssertCurrentAsync(projection, "before", "after");
+
+        await GrainOf("before").Delete();
+        await _rig.AssertCurrentAsync(projection, "after");
     }
 
     [Fact]
@@ -567,10 +597,7 @@ public sealed class ProjectionTests : IAsyncDisposable
 
     /// <summary>Makes the data look like that of a program that did not feed the grains.</summary>
     private void Upgrade() =>
-        _rig.Tester.Import(
-            _rig.Tester.Export()
-                .Replace("\"json\":[\"ProjectedGrain\"", "\"json\":[\"Other\"", StringComparison.Ordinal)
-        );
+        _rig.Tester.Import(_rig.Tester.Export().Replace("ProjectedGrain/$defaults", "Other", StringComparison.Ordinal));
 
     internal sealed class RelabelledGrain([FromKeyedServices("items")] IReplicatedDictionary<string, int> items)
         : ProjectedGrain(items)
@@ -656,6 +683,26 @@ public sealed class ProjectionTests : IAsyncDisposable
                 return result;
             _killed.TrySetResult();
             throw new IOException("The process has ended.");
+        }
+    }
+
+    /// <summary>Simulates a machine that has lost its power: its connection stays open, and never sends the commit.</summary>
+    private sealed class FreezeInterceptor : DbTransactionInterceptor
+    {
+        private readonly TaskCompletionSource _frozen = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public Task HasFrozen => _frozen.Task;
+
+        public override async ValueTask<InterceptionResult> TransactionCommittingAsync(
+            DbTransaction transaction,
+            TransactionEventData eventData,
+            InterceptionResult result,
+            CancellationToken cancellationToken = default
+        )
+        {
+            _frozen.TrySetResult();
+            await Task.Delay(Timeout.Infinite, cancellationToken);
+            return result;
         }
     }
 

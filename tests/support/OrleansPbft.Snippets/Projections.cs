@@ -42,6 +42,13 @@ public sealed class StockRow : ProjectedRow
     public int Count { get; init; }
 }
 
+public sealed class ChangeRow : HistoryRow
+{
+    public required string Member { get; init; }
+}
+
+public sealed class CityRow : VersionRow;
+
 public sealed class Reports(DbContextOptions<Reports> options) : DbContext(options)
 {
     public DbSet<ShopRow> Shops => Set<ShopRow>();
@@ -68,6 +75,14 @@ public static class Examples
         );
 
         builder.Services.AddHealthChecks().AddCheck<Projection<Reports>>("reports");
+    }
+
+    public static void MapThePast(ProjectionBuilder projection)
+    {
+        projection
+            .From<IShop>()
+            .MapHistory((key, entry) => entry.Changes!.Select(change => new ChangeRow { Member = change.Name }))
+            .MapVersions<CityRow>("state.city");
     }
 
     public static void Map(WebApplication app)

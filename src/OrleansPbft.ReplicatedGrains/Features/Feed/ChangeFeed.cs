@@ -12,17 +12,30 @@ namespace OrleansPbft.ReplicatedGrains;
 /// values, and not the values at the time of the change. A value's key in the replicated state is called its location.
 /// <see cref="FeedQuery"/> answers the readers.
 /// </remarks>
-internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
+internal sealed class ChangeFeed(ServiceState state, GrainClasses classes, int format)
 {
     /// <summary>The name of the feed's <see cref="EventLog"/>.</summary>
     public const string Log = "~changes";
 
     public const string ClassesKey = "~feed";
 
+    /// <summary>FormatVersion 1 has fed no state that has its default, so raising the version fills all tables again.</summary>
+    private const string Defaults = "$defaults";
+
     private readonly EventLog _log = new(state, Log);
 
     /// <summary>False between a change of the fed classes and the next <see cref="FollowClasses"/>.</summary>
-    public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(classes.Fed);
+    public bool HasFollowedClasses => (state.Get<string[]>(ClassesKey) ?? []).SequenceEqual(Promised);
+
+    /// <summary>Names each class whose changes the feed has, and after a slash what more it has of them.</summary>
+    private string[] Promised =>
+        format == 1
+            ? classes.Fed
+            :
+            [
+                .. classes.Fed.Select(static name => $"{name}/{Defaults}"),
+                .. from grain in classes.All where grain.FeedsHistory select $"{grain.Name}/{ValueSource.History}",
+            ];
 
     /// <summary>
     /// Begins the feed, and invalidates each class that was not fed before, because its readers have missed changes.
@@ -32,7 +45,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
         if (HasFollowedClasses)
             return;
         var followed = state.Get<string[]>(ClassesKey);
-        state.Put(ClassesKey, classes.Fed);
+        state.Put(ClassesKey, Promised);
         if (followed is null)
         {
             _log.Expire(operation.NextPosition());
@@ -40,8 +53,12 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             return;
         }
 
-        foreach (var grain in classes.Fed.Except(followed).Select(classes.Get))
-            Invalidate(grain, grain.Facets.Select(static facet => facet.Member).Append(GrainRecord.Fields), operation);
+        foreach (var added in Promised.Except(followed).Select(static text => text.Split('/')))
+        {
+            var grain = classes.Get(added[0]);
+            var members = grain.Facets.Select(static facet => facet.Member).Append(GrainRecord.Fields);
+            Invalidate(grain, added is [_, ValueSource.History] ? [ValueSource.History] : members, operation);
+        }
     }
 
     /// <summary>
@@ -56,11 +73,11 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
 
     /// <summary>
     /// Charges the running call's work budget for the feed entries that <see cref="Record"/> will later write for its
-    /// changes.
+    /// changes. An entry of a history is free, as it is in the history itself.
     /// </summary>
     public void Charge(Savepoint beforeCall)
     {
-        foreach (var location in ServiceState.KeysIn(FedChangesSince(beforeCall)).Distinct())
+        foreach (var location in ServiceState.KeysIn(FedChangesSince(beforeCall, withHistory: false)).Distinct())
             GrainMeter.Charge(GrainPrices.StepsPerFeedEntry + location.Length);
     }
 
@@ -71,7 +88,7 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
     /// </summary>
     public void Record(GrainOperation operation, Savepoint beforeCall)
     {
-        var changes = FedChangesSince(beforeCall);
+        var changes = FedChangesSince(beforeCall, withHistory: format > 1);
         var cleared = ServiceState.DeletedPrefixesIn(changes).Select(static prefix => prefix.TrimEnd('/'));
         Append(ServiceState.KeysIn(changes).Concat(cleared).Distinct(), operation);
     }
@@ -92,12 +109,15 @@ internal sealed class ChangeFeed(ServiceState state, GrainClasses classes)
             );
     }
 
-    private RowChange[] FedChangesSince(Savepoint savepoint) => Array.FindAll(state.ChangesSince(savepoint), IsFed);
+    private RowChange[] FedChangesSince(Savepoint savepoint, bool withHistory) =>
+        Array.FindAll(state.ChangesSince(savepoint), change =>
+            IsBelow(classes.FedPrefixes, change) || (withHistory && IsBelow(classes.FedHistoryPrefixes, change))
+        );
 
-    private bool IsFed(RowChange change)
+    private static bool IsBelow(byte[][] prefixes, RowChange change)
     {
         var key = change.After.KeySpan.TrimStart([OrderedStore.HiddenMark, ServiceState.FurtherPart]);
-        foreach (var prefix in classes.FedPrefixes)
+        foreach (var prefix in prefixes)
         {
             if (key.StartsWith(prefix))
                 return true;

@@ -63,6 +63,15 @@ internal sealed class ChangeReader(IPbftClient client, string[] sources)
         return (await CompleteAsync(page.Values, end: null, cancellationToken), page.Next);
     }
 
+    /// <summary>Reads the time before which the entries of a history have expired; null if they never expire.</summary>
+    public async Task<DateTimeOffset?> ReadHorizonAsync(string source, CancellationToken cancellationToken)
+    {
+        var call = GrainCall.ReadValue(source, Seen, HistoryFeed.HorizonKey, offset: 0, digest: null);
+        return (await AskAsync<ValuePart>(call, cancellationToken)).Bytes is { } json
+            ? HistoryJson.Decode<DateTimeOffset>(json)
+            : null;
+    }
+
     /// <summary>Reads one value of any size, and starts again if the replicas no longer have that value.</summary>
     public async Task<GrainChange> ReadValueAsync(
         string source,

@@ -9,7 +9,7 @@ internal sealed class FeedFeature : CallFeature
     public override RowKind[] Rows => [new(ChangeFeed.ClassesKey, OnImport.Rebuild)];
 
     public override void Reconcile(RunningCall call) =>
-        new ChangeFeed(call.State, call.Classes).FollowClasses(call.Ordered!);
+        new ChangeFeed(call.State, call.Classes, call.FormatVersion).FollowClasses(call.Ordered!);
 
     public override void Charge(RunningCall call) => FeedOf(call)?.Charge(call.Start);
 
@@ -17,8 +17,15 @@ internal sealed class FeedFeature : CallFeature
 
     public override void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members)
     {
+        // A removal hides values in old entries, and a member whose versions are kept may be gone.
+        if (
+            grain.FeedsHistory
+            && call.FormatVersion > 1
+            && (members is not [] || new RemovalTimes(call.State).Find(grain.Name) is not null)
+        )
+            members = [.. members, ValueSource.History];
         if (grain.IsFed)
-            new ChangeFeed(call.State, call.Classes).Invalidate(grain, members, call.Ordered!);
+            new ChangeFeed(call.State, call.Classes, call.FormatVersion).Invalidate(grain, members, call.Ordered!);
     }
 
     public override byte[]? TryAnswer(BuiltInCall call) =>
@@ -36,7 +43,7 @@ internal sealed class FeedFeature : CallFeature
     /// <returns>Null if the call has nothing for the feed. Only a loaded grain changes its rows.</returns>
     private static ChangeFeed? FeedOf(RunningCall call) =>
         call.Ordered is not null && call.SchemaUses.Exists(static use => use.Grain.IsFed)
-            ? new(call.State, call.Classes)
+            ? new(call.State, call.Classes, call.FormatVersion)
             : null;
 
     private static byte[] AskFeed<T>(BuiltInCall call, Func<FeedQuery, T> read)
@@ -52,7 +59,7 @@ internal sealed class FeedFeature : CallFeature
 
     private static FeedQuery OpenFeed(BuiltInCall call)
     {
-        // Without duplicates, the program limits the number of sources.
+        // Without duplicates, the program limits the number of sources. Those of histories are charged for.
         var sources = call.Required<string[]>(0)
             .Distinct()
             .Select(source => RequireSource(call, GrainPath.Parse(source ?? "") ?? throw call.Malformed(0)));
@@ -63,6 +70,8 @@ internal sealed class FeedFeature : CallFeature
     {
         var (name, member) = source;
         var grain = call.RequireReadable(call.Transaction.Classes.Get(name), GrainData.Changes, key: null);
+        if (grain.Name == name && member.Split(':', 2) is [ValueSource.History, .. var versioned])
+            return HistoryFeed.RequireSource(call, grain, versioned is [var list] ? list.Split(',') : []);
         var found = Array.Find(grain.Facets, facet => facet.Member == member);
         var hasFields = grain.Fields.Members.Members is not [];
         if (grain.Name == name && (found is not null || (member == GrainRecord.Fields && hasFields)))

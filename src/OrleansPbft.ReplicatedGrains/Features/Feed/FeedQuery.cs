@@ -18,6 +18,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
 
     private readonly EventLog _log = new(transaction.State, ChangeFeed.Log);
     private readonly StateView _view = new(transaction, nameof(GrainCall.ReadChanges));
+    private readonly Dictionary<GrainClass, HistoryFeed> _histories = [];
     private readonly CallBudget _budget = GrainMeter.Current!;
 
     /// <summary>
@@ -37,7 +38,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     {
         // An upgrade can change defaults without any write. Asking for the ordered operation makes the client repeat an
         // unordered read as a request, which can then invalidate the sources.
-        if (!new ChangeFeed(transaction.State, transaction.Classes).HasFollowedClasses)
+        if (!new ChangeFeed(transaction.State, transaction.Classes, transaction.FormatVersion).HasFollowedClasses)
             _ = transaction.Ordered;
         foreach (var grain in sources.Select(static source => source.Grain).Distinct())
         {
@@ -135,6 +136,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     }
 
     /// <summary>Finds the stored value of a source at a location, given the result of <see cref="Open"/>.</summary>
+    /// <returns>Null if there is no value. Empty for a state whose default the grain has not stored.</returns>
     private static ReadOnlyMemory<byte>? FindMember(
         ValueSource source,
         GrainRecord? record,
@@ -143,18 +145,30 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     {
         if (record is null)
             return stored;
-        return source.Collection is null ? record.Find(source.Member) : null;
+        if (source.Collection is not null || stored is null)
+            return null;
+        return record.FindState(source.Member)
+            ?? (source.Facet is null ? GrainRecord.NoFields : ReadOnlyMemory<byte>.Empty);
     }
 
     private string[] PrefixesOf(ValueSource source) =>
-        Incomplete.Contains(source) ? [source.Prefix, $"{source.Grain.Name}/"] : [source.Prefix];
+        ReadsRecords(source) ? [source.Prefix, $"{source.Grain.Name}/"] : [source.Prefix];
+
+    /// <summary>True if a grain's record stands for the entries that a collection or a history lacks.</summary>
+    private bool ReadsRecords(ValueSource source) => source.Versioned is [_, ..] || Incomplete.Contains(source);
+
+    private HistoryFeed HistoryOf(ValueSource source) =>
+        _histories.GetValueOrDefault(source.Grain) ?? (_histories[source.Grain] = new(transaction, source.Grain));
 
     private bool Includes(ValueSource source, ValueLocation location) =>
         source.Includes(location)
-        || (location.Collection is null && location.Grain.Name == source.Grain.Name && Incomplete.Contains(source));
+        || (location.Collection is null && location.Grain.Name == source.Grain.Name && ReadsRecords(source));
 
     private FeedValue Find(string key)
     {
+        if (sources is [{ IsHistory: true } history] && key == HistoryFeed.HorizonKey)
+            return HistoryOf(history).ReadHorizon();
+
         // The caller chooses the key, so the prefix is what keeps the caller from the data of other classes.
         if (
             sources is not [var source]
@@ -165,6 +179,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         GrainMeter.ChargeLoaded(stored.Length);
         if (Locate(key) is not { } location)
             return default;
+        if (source.IsHistory)
+            return HistoryOf(source).Read(location, stored);
         if (FindRefusal(source, location) is { } refusal)
             return new(Bytes: null, refusal);
         return FindMember(source, Open(location, stored), stored) is { } member
@@ -177,7 +193,7 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     /// would add; null for other grains.
     /// </summary>
     private string? FindRefusal(ValueSource source, ValueLocation location) =>
-        source.Grain.Version > 0
+        source is { Grain.Version: > 0, IsHistory: false }
         && new MigrationStore(transaction.State, source.Grain).FindFailure(location.Grain.Key)
             is { Migration: > 0 } failure
             ? $"The grain's migration {failure.Migration} has failed. See 'pbft grains migration {source.Grain.Name}'."
@@ -233,11 +249,16 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             // A value that could exceed the limits of this call is left to a call of its own. Otherwise one grain could
             // fail every page that includes the grain.
             var mayFit = member.Length <= room && _budget.Steps < 2 * GrainPrices.MaxPageSteps;
-            var value = mayFit ? _view.ToFeed(source, location.Grain, member) : default;
+            var value =
+                !mayFit ? default
+                : source.IsHistory ? HistoryOf(source).Read(location, member)
+                : _view.ToFeed(source, location.Grain, member);
             if (value.Problem is not null)
                 writer.Write(value.Problem);
             else if (value.Bytes is { } bytes && bytes.Length <= room)
                 writer.Write(bytes);
+            else if (mayFit && value.Bytes is null)
+                writer.WriteNil();
             else
                 writer.Write(true);
         }

@@ -25,7 +25,7 @@ internal readonly record struct HistoryHeader(long Last, long Erased, long Expir
 /// </remarks>
 internal sealed class HistoryStore(ServiceState state, GrainPath subject)
 {
-    public const string Prefix = "~history/";
+    public const string Prefix = ValueLocation.HistoryEntries;
     public const string ClassesKey = "~history-classes";
 
     private const int MaxPageBytes = 64 << 10;
@@ -97,6 +97,22 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         && state.Decode<StoredEntry>(Load(header, header.First)) is var first
         && first.Notes.HasFlag(HistoryNotes.ErasedHistory)
             ? first
+            : null;
+
+    /// <summary>Gets an entry; null if it is not kept.</summary>
+    public StoredEntry? Find(long number) =>
+        Header is var header && number >= header.First && number <= header.Last
+            ? state.Decode<StoredEntry>(Load(header, number))
+            : null;
+
+    /// <summary>Reads the number in the key of an entry; null if it has none.</summary>
+    public static long? NumberIn(string key) =>
+        long.TryParse(
+            key.AsSpan(key.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1),
+            CultureInfo.InvariantCulture,
+            out var number
+        )
+            ? number
             : null;
 
     /// <summary>Enumerates the kept entries in their stored form.</summary>
@@ -223,15 +239,7 @@ internal sealed class HistoryStore(ServiceState state, GrainPath subject)
         )
             return $"the header of {subject} is missing, or its numbers are out of range.";
         if (!IsHeader(key))
-            return
-                long.TryParse(
-                    key.AsSpan(key.AsSpan().LastIndexOfAnyExceptInRange('0', '9') + 1),
-                    CultureInfo.InvariantCulture,
-                    out var own
-                )
-                && own >= header.First
-                && own <= header.Last
-                && key == KeyOf(header, own)
+            return NumberIn(key) is { } own && own >= header.First && own <= header.Last && key == KeyOf(header, own)
                 ? FindProblem(state.Get<StoredEntry>(key))
                 : $"the header of {subject} counts no such entry.";
         for (var number = header.First; number <= header.Last; number++)

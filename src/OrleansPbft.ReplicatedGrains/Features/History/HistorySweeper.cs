@@ -25,6 +25,9 @@ internal sealed class HistorySweeper(ServiceState state) : BatchFeature
         (((time / TimeSpan.MicrosecondsPerHour) + 1) * TimeSpan.MicrosecondsPerHour)
         + (days * TimeSpan.MicrosecondsPerDay);
 
+    /// <summary>The time before which a class has no entry any more; null if it has no entry at all.</summary>
+    public Instant? FindOldest(string grain) => FindFirstHour(grain) is var (hour, _) ? new Instant(hour) : null;
+
     public override long? NextDue(MemberKeys members) =>
         HistoryStore.ReadClasses(state).Min(stored => FindFirst(stored)?.Due);
 
@@ -45,11 +48,12 @@ internal sealed class HistorySweeper(ServiceState state) : BatchFeature
     }
 
     private (long Due, GrainPath Grain)? FindFirst(ClassPeriod stored) =>
-        stored.Days is int days and > 0
-        && state.Keys($"{Prefix}{stored.Grain}/").FirstOrDefault()?.Split('/', 2) is [var hour, var key]
-            ? (
-                ExpiryOf(long.Parse(hour, CultureInfo.InvariantCulture) * TimeSpan.MicrosecondsPerHour, days),
-                new(stored.Grain, key)
-            )
+        stored.Days is int days and > 0 && FindFirstHour(stored.Grain) is var (hour, key)
+            ? (ExpiryOf(hour, days), new(stored.Grain, key))
+            : null;
+
+    private (long Hour, string Key)? FindFirstHour(string grain) =>
+        state.Keys($"{Prefix}{grain}/").FirstOrDefault()?.Split('/', 2) is [var hour, var key]
+            ? (long.Parse(hour, CultureInfo.InvariantCulture) * TimeSpan.MicrosecondsPerHour, key)
             : null;
 }

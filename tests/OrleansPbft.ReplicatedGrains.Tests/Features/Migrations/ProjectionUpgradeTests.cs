@@ -1,15 +1,13 @@
-using System.ComponentModel.DataAnnotations.Schema;
-using Microsoft.EntityFrameworkCore;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
-using OrleansPbft.Projections;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
 using static OrleansPbft.ReplicatedGrains.Tests.Migrations.Purses;
+using static OrleansPbft.ReplicatedGrains.Tests.ProjectionHosts<OrleansPbft.ReplicatedGrains.Tests.ProjectionRig.Stock>;
 using static OrleansPbft.ReplicatedGrains.Tests.ProjectionRig;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Migrations;
 
-/// <summary>A row is right, or is listed as refused, while the grains and the mappings change.</summary>
+/// <summary>A row is right, or is absent and listed as refused, while the grains and the mappings change.</summary>
 [Trait("Category", "Long")]
 public sealed class ProjectionUpgradeTests : IAsyncDisposable
 {
@@ -37,7 +35,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
             ]
         );
 
-    private List<RefusedRow> Refused => _rig.Query(static database => database.Set<RefusedRow>().ToList());
+    private List<RefusedRow> Refused => _rig.Refused;
 
     private IEnumerable<string> RefusedGrains =>
         Refused.Select(static row => $"{row.RowType} {row.Grain}").Order(StringComparer.Ordinal);
@@ -59,54 +57,11 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
         Assert.Equal(1, await WaitAsync(projection));
         Assert.Equal(["StateRow ProjectedPurse/b"], RefusedGrains);
         Assert.Contains("$.grams", Refused[0].Reason);
-        Assert.Equal(["a 0.1", "b 2"], Rows);
+        Assert.Equal(["a 0.1"], Rows);
         await RedeployAsync(static purses =>
             purses.MapFields(static (string _, WideWeight purse) => Label(purse.Grams))
         );
         Assert.Equal(["a 0.1", "b 16777217"], Rows);
-    }
-
-    [Theory]
-    [MemberData(nameof(Providers))]
-    public async Task A_number_that_its_column_would_round_is_refused(string provider)
-    {
-        await PurseOf("even").Pay(1250);
-        await PurseOf("odd").Pay(1255);
-
-        await StartAsync(provider, static purses =>
-            purses.MapFields(
-                static (string key, InCents purse) => new ItemRow { Name = key, Price = purse.Cents * 0.001m }
-            )
-        );
-
-        var prices = _rig.Query(static database => database.Items.Select(static row => row.Price).ToList());
-        decimal[] kept = provider == "SQLite" ? [1.25m, 1.255m] : [1.25m]; // SQLite ignores the column's two places
-        Assert.Equal(kept, prices.Order());
-        Assert.Equal(
-            2 - kept.Length,
-            Refused.Count(static row => row.Reason.Contains("would round Price", StringComparison.Ordinal))
-        );
-    }
-
-    [Fact]
-    public void The_places_of_a_column_are_read_from_its_type()
-    {
-        using var database = new Ledger();
-        var scales = ColumnRules.ListScales(database, database.Model.FindEntityType(typeof(AmountRow))!);
-
-        Assert.Null(
-            ColumnRules.FindRounding(
-                scales,
-                new AmountRow
-                {
-                    Free = 1.23456m,
-                    Whole = 7.00m,
-                    Fine = 1.2340m,
-                }
-            )
-        );
-        Assert.Contains("Whole to 0", ColumnRules.FindRounding(scales, new AmountRow { Whole = 7.5m }));
-        Assert.Contains("Fine to 3", ColumnRules.FindRounding(scales, new AmountRow { Fine = 1.2345m }));
     }
 
     [Fact]
@@ -119,7 +74,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
 
         Assert.Equal(1, await WaitAsync(projection));
         Assert.Contains("has no member 'cents'", Assert.Single(Refused).Reason);
-        Assert.Equal(["a 5100", "a card 25"], Rows);
+        Assert.Equal(["a card 25"], Rows);
     }
 
     [Theory]
@@ -154,7 +109,7 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
 
         Assert.Equal(1, await WaitAsync(projection));
         Assert.Contains("has no member 'cents'", Assert.Single(Refused).Reason);
-        Assert.Equal(["a 5100", "a card 25", "a exchange 10"], Rows);
+        Assert.Equal(["a card 25", "a exchange 10"], Rows);
         await RedeployAsync(static purses =>
             MapEntries(purses, "fees").MapFields(static (string _, Converted purse) => Label(purse.Euros))
         );
@@ -273,24 +228,6 @@ public sealed class ProjectionUpgradeTests : IAsyncDisposable
     private sealed record Weight(float Grams);
 
     private sealed record WideWeight(double Grams);
-
-    private sealed class Ledger : DbContext
-    {
-        public DbSet<AmountRow> Amounts => Set<AmountRow>();
-
-        protected override void OnConfiguring(DbContextOptionsBuilder optionsBuilder) => optionsBuilder.UseNpgsql();
-    }
-
-    private sealed class AmountRow : ProjectedRow
-    {
-        public decimal Free { get; init; }
-
-        [Precision(10)]
-        public decimal Whole { get; init; }
-
-        [Column(TypeName = "numeric(12,3)")]
-        public decimal? Fine { get; init; }
-    }
 
     /// <summary>A client whose cluster changes its classes while the client is in use.</summary>
     private sealed class UpgradedCluster : IFakeClient

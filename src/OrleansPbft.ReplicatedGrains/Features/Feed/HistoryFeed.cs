@@ -1,0 +1,139 @@
+using OrleansPbft.Services;
+
+namespace OrleansPbft.ReplicatedGrains;
+
+/// <summary>An entry of a history, or that history's end, with all that a projection needs to know of its neighbours.</summary>
+/// <param name="Entry">Without events. Null for the end of the history, after which changes may be missing.</param>
+/// <param name="Number">That of the entry, or else of the next one.</param>
+/// <param name="Previous">The time of the entry before; null if there is none, or it is not kept.</param>
+/// <param name="FollowsGap">True if changes may be missing since <paramref name="Previous"/>.</param>
+/// <param name="BeginsGrain">True if the key had no grain before, as far as the history tells.</param>
+internal sealed record FedEntry(
+    long Number,
+    bool FollowsGap,
+    bool BeginsGrain,
+    HistoryEntry? Entry = null,
+    DateTimeOffset? Previous = null
+);
+
+/// <summary>The values of a history as a source of the <see cref="ChangeFeed"/>. No code of the application runs.</summary>
+/// <remarks>
+/// Each entry is a value of its own, and an erasure clears them all, as in a durable collection. So a projection needs no
+/// position for each grain, and may get the entries in any order, and twice.
+/// </remarks>
+internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain)
+{
+    /// <summary>The key of the time before which entries have expired. That is no value for a class that keeps all.</summary>
+    public const string HorizonKey = "";
+
+    private const int MaxMembers = 32;
+
+    private readonly ServiceState _state = transaction.State;
+
+    private HistoryRedactor Redactor => field ??= new(_state, transaction.Classes, grain, transaction.FormatVersion);
+
+    private ClassPeriods Periods => field ??= HistoryFeature.ReadPeriods(_state, transaction.Classes);
+
+    /// <exception cref="UnauthorizedAccessException">The reader may not read all histories of the class.</exception>
+    /// <exception cref="OperationRejectedException">The class keeps no history, or lacks one of the members.</exception>
+    public static ValueSource RequireSource(BuiltInCall call, GrainClass grain, string[] members)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerRecord + (members.Length * GrainPrices.StepsPerLookup));
+        if (grain.History is null)
+            throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
+        call.RequireReadable(grain, GrainData.History, key: null);
+        if (call.Transaction.FormatVersion == 1)
+            throw new OperationRejectedException(
+                "A projection of histories needs FormatVersion 2. See 'pbft docs upgrades upgrade-orleanspbft'."
+            );
+        if (members.Length > MaxMembers)
+            throw new OperationRejectedException($"One table has the versions of at most {MaxMembers} members.");
+        foreach (var member in members)
+            RequireMember(grain, member);
+        return new(grain, Facet: null) { Versioned = members };
+    }
+
+    /// <summary>Gets the <see cref="FedEntry"/> at the key of an entry, or at that of a grain that exists.</summary>
+    public FeedValue Read(ValueLocation location, ReadOnlyMemory<byte> stored)
+    {
+        GrainMeter.Charge(2 * GrainPrices.StepsPerLookup);
+        var history = new HistoryStore(_state, location.Grain);
+        var found = location.Collection is null ? ReadEnd(history) : ReadEntry(history, location, stored);
+        if (found is null)
+            return default;
+        var json = HistoryJson.Encode(found);
+        GrainMeter.ChargeEncoded(json.Length);
+        return new(json, Digest: json.Length > StateView.PartBytes ? Digest.Of(json).ToHex() : null);
+    }
+
+    /// <summary>Gets the value of <see cref="HorizonKey"/>, which is the latest time if no entry is left.</summary>
+    public FeedValue ReadHorizon() =>
+        HistoryStore.ReadClasses(_state).Exists(stored => stored.Grain == grain.Name && stored.Days > 0)
+            ? new(
+                HistoryJson.Encode(
+                    new HistorySweeper(_state).FindOldest(grain.Name)?.ToDateTimeOffset() ?? DateTimeOffset.MaxValue
+                )
+            )
+            : default;
+
+    private static void RequireMember(GrainClass grain, string path)
+    {
+        var states = Array.FindAll(grain.Facets, static facet => !facet.IsCollection);
+        var state = states
+            .Where(facet => path.StartsWith($"{facet.Name}.", StringComparison.Ordinal))
+            .MaxBy(static facet => facet.Name.Length);
+        var (codec, parent) = state is null ? (grain.Fields, "") : (state.Codec, $"{state.Name}.");
+        foreach (var name in path[parent.Length..].Split('.'))
+        {
+            var members = MembersOf(codec);
+            var known = members
+                .Select(member => parent + member.Name)
+                .Concat(
+                    from facet in parent is "" ? states : []
+                    from member in MembersOf(facet.Codec)
+                    select $"{facet.Name}.{member.Name}"
+                );
+            codec = Array.Find(members, member => member.Name == name).Codec
+                ?? throw new OperationRejectedException(
+                    $"{grain.Name} has no member '{GrainFailure.Shorten(path, 200)}'. In that place it has: {string.Join(", ", known.DefaultIfEmpty("nothing"))}."
+                );
+            parent += $"{name}.";
+        }
+    }
+
+    private static (string Name, Codec Codec)[] MembersOf(Codec codec)
+    {
+        if (Nullable.GetUnderlyingType(codec.Type) is not null)
+            codec = codec.Children.Single().Codec;
+        var derived = ((codec as IObjectCodec)?.Derived ?? []).Select(static one => one.Codec.Members);
+        return
+        [
+            .. derived
+                .Prepend(MemberSet.Of(codec))
+                .OfType<MemberSet>()
+                .SelectMany(static set => set.Members.Select(static member => member.Name).Zip(set.FieldCodecs)),
+        ];
+    }
+
+    private static DateTimeOffset? TimeOf(StoredEntry? entry) =>
+        entry is null ? null : new Instant(entry.Time).ToDateTimeOffset();
+
+    private FedEntry ReadEntry(HistoryStore history, ValueLocation location, ReadOnlyMemory<byte> stored)
+    {
+        var number = HistoryStore.NumberIn(location.Text)!.Value;
+        var (entry, previous) = (_state.Decode<StoredEntry>(stored), history.Find(number - 1));
+        return new(
+            number,
+            entry.Notes.HasFlag(HistoryNotes.FollowsGap) || (previous is null && number > 1),
+            previous?.Notes.HasFlag(HistoryNotes.Deleted) != false,
+            Redactor.Apply(entry with { Events = [] }).ToDocument(number, HistoryParts.Values),
+            TimeOf(previous)
+        );
+    }
+
+    /// <returns>Null if the history is up to date.</returns>
+    private FedEntry? ReadEnd(HistoryStore history) =>
+        history.Header is var header && header.First <= header.Last && header.Period == Periods.Of(grain)
+            ? null
+            : new(header.Last + 1, FollowsGap: true, BeginsGrain: false, Previous: TimeOf(history.Find(header.Last)));
+}
