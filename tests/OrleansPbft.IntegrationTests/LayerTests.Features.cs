@@ -66,7 +66,6 @@ public sealed partial class LayerTests
             "Classes/GrainClassCheck.cs: History",
             "Classes/GrainClasses.cs: Indexes",
             "Classes/KnownTypes.cs: Events",
-            "Classes/SchemaUse.cs: Streams",
             // The schema has the defaults that old values rely on, and the migrations that they have needed.
             "Classes/MigrationParameter.cs: Schemas",
             "Upgrades/GrainImport.cs: Schemas",

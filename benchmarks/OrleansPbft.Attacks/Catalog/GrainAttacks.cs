@@ -156,6 +156,7 @@ internal static class GrainAttacks
                 GrainCall.GetMigrationStatus(nameof(ReadableGrain), after: null)
             )
             .AsRead(),
+        Of("GetSchema", "the states", static _ => GrainCall.GetSchema(nameof(ReadableGrain))).AsRead(),
         Of("ListStates", "full pages", static _ => GrainCall.ListStates(nameof(ReadableGrain), null, limit: 1000))
             .AsRead(),
         Of("FindStates", "full pages", static _ =>

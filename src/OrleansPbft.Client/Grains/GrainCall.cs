@@ -133,6 +133,13 @@ internal sealed record GrainCall(
     public static GrainCall GetOutcome(string id, string? client = null, string? user = null) =>
         With(nameof(GetOutcome), id, client, user);
 
+    /// <summary>
+    /// Asks for the text of the <see cref="SchemaLine"/> of a grain type's code, with only its states or only one method.
+    /// With a method, a question mark ends the type of each parameter and member that may be null, and each that may be
+    /// left out has a default.
+    /// </summary>
+    public static GrainCall GetSchema(string grain, string? method = null) => With(nameof(GetSchema), grain, method);
+
     /// <summary>Asks whether anything is stored for a grain.</summary>
     public static GrainCall Exists(string grain, string key) => With(nameof(Exists), grain, key);
 

@@ -10,6 +10,9 @@ internal static class GrainStates
     /// <summary>The name under which a single state lists its grain's scheduled work. It is never stored.</summary>
     public const string Waiting = "$waiting";
 
+    /// <summary>The member of a grain's stored record that has the number of its last migration.</summary>
+    public const string Version = "$version";
+
     /// <inheritdoc cref="GrainCall.GetState" path="/summary"/>
     public static async Task<JsonElement?> GetStateAsync(
         this GrainClient grains,
@@ -27,6 +30,17 @@ internal static class GrainStates
             return await grains.GetInPartsAsync(grain, key, cancellationToken);
         }
     }
+
+    /// <summary>Sends <see cref="GrainCall.GetSchema"/>.</summary>
+    public static async Task<SchemaLine> GetSchemaAsync(
+        this GrainClient grains,
+        string grain,
+        string? method,
+        CancellationToken cancellationToken
+    ) =>
+        SchemaLine
+            .Parse(await grains.ReadAsync<string>(GrainCall.GetSchema(grain, method), cancellationToken))
+            .Single();
 
     /// <summary>Sends <see cref="GrainCall.ListStates"/> or <see cref="GrainCall.FindStates"/>.</summary>
     public static async Task<StatePage> ReadStatesAsync(

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Reflection;
 using System.Text;
 using MessagePack;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -99,7 +100,7 @@ internal sealed class MigrationParameter
                 return older;
         }
 
-        return DefaultProbe.IsValue(retired?.Default)
+        return SchemaLine.IsValue(retired?.Default)
             ? StoredForm.FromJson(Encoding.UTF8.GetBytes(retired!.Default!))
             : default(ReadOnlyMemory<byte>?);
     }

@@ -1,3 +1,5 @@
+using OrleansPbft.Client;
+
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Records that a call has loaded data of a grain class, or has stored a message for it.</summary>
@@ -10,6 +12,12 @@ internal readonly record struct SchemaUse(GrainClass Grain, MessageSlot? Slot = 
 internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
 {
     public static MessageSlot OfEvent(Type type) => new(SchemaKind.Event, KnownTypes.NameOf(type));
+
+    /// <summary>Lists the messages that the schema of a grain type describes; none without a schema.</summary>
+    public static IEnumerable<MessageSlot> In(SchemaLine? schema) =>
+        (schema?.Children ?? [])
+            .Where(static line => line.IsMessage)
+            .Select(static line => new MessageSlot(line.Kind, line.Key));
 
     /// <summary>Lists the slots that a class's signatures show. Only running its code shows the classes of events.</summary>
     public static IEnumerable<MessageSlot> DeclaredBy(GrainClass grain) =>
@@ -27,37 +35,4 @@ internal readonly record struct MessageSlot(SchemaKind Kind, string Key)
                     .Where(method => grain.Callbacks.FindInput(method.Name) is not null)
                     .Select(static method => new MessageSlot(SchemaKind.Callback, method.Name))
             );
-}
-
-/// <summary>What a <see cref="SchemaLine"/> describes. The lines of a grain are sorted in this order.</summary>
-internal enum SchemaKind
-{
-    Grain,
-    Fields,
-    State,
-    List,
-    Queue,
-    Set,
-    Dictionary,
-    Call,
-    Callback,
-    Observer,
-    Event,
-    Result,
-    Tuple,
-    Subscription,
-    Retired,
-    RetiredEvent,
-    Migration,
-    Class,
-    Enum,
-    Flags,
-    Member,
-    Derived,
-    Value,
-    Parameter,
-    Was,
-
-    /// <summary>Only a schema file has it. In the state, each index has its own <c>IndexParts</c>.</summary>
-    Index,
 }

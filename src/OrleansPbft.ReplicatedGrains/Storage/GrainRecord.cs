@@ -1,4 +1,5 @@
 using MessagePack;
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -15,7 +16,7 @@ internal sealed class GrainRecord
     public const string Fields = "$fields";
 
     /// <summary>The name of the member that has the <see cref="Version"/>.</summary>
-    public const string VersionMember = "$version";
+    public const string VersionMember = GrainStates.Version;
 
     /// <summary>The name of the member that has the <see cref="Page"/>.</summary>
     public const string PageMember = "$page";

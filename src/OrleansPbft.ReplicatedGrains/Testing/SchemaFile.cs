@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.ReplicatedGrains;
 
@@ -21,7 +22,7 @@ internal static class SchemaFile
                 classes,
                 grain,
                 recorded.Find(schema => schema.Key == grain.Name),
-                MessageSlot.DeclaredBy(grain).Concat(store.Find(grain)?.Slots ?? [])
+                MessageSlot.DeclaredBy(grain).Concat(MessageSlot.In(store.Find(grain)))
             ))
             .ToArray();
         var gone = recorded

@@ -1,4 +1,5 @@
 using System.Text;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -12,14 +13,6 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="codec">The codec of the member's type.</param>
 internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 {
-    /// <summary>Marks a default that no call has needed yet, or whose constructor fails in a synthetic call.</summary>
-    public const string Unknown = "unknown";
-
-    /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
-    public const string Computed = "computed";
-
-    private const string DigestPrefix = "sha256:";
-
     private const int Probes = 8;
     private const int MaxJsonBytes = 1024;
     private const long MicrosecondsBetweenProbes = 234_567_891_234_567; // changes each part of a date and a time
@@ -28,10 +21,6 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
 
     /// <summary>False if an object that lacks the member cannot be read.</summary>
     public bool Exists => owner is FieldsCodec || MemberDefaults.Of(owner.Type)?.Has(member) == true;
-
-    /// <summary>True if a recorded default is JSON, and not its digest or one of the constants above.</summary>
-    public static bool IsValue(string? recorded) =>
-        recorded is not (null or Unknown or Computed) && !recorded.StartsWith(DigestPrefix, StringComparison.Ordinal);
 
     /// <summary>Encodes the default of a state; null if it depends on the call, or its constructor fails.</summary>
     public static byte[]? EncodeDefault(GrainClasses classes, GrainFacet state)
@@ -71,7 +60,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         };
     }
 
-    /// <summary>Returns the default as JSON, or its digest if that is long, or one of the constants above.</summary>
+    /// <summary>Returns the default as JSON, or its digest if that is long, or one of the constants of <see cref="SchemaLine"/>.</summary>
     public string Evaluate(GrainClasses classes, GrainClass grain) =>
         Enumerable
             .Range(1, Probes)
@@ -80,7 +69,7 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
             .ToArray()
             is [var constant]
             ? constant
-            : Computed;
+            : SchemaLine.ComputedDefault;
 
     /// <summary>Reads the default that an earlier version has recorded, and writes it as the current type does.</summary>
     public string Rewrite(GrainClasses classes, string recorded) =>
@@ -110,12 +99,14 @@ internal sealed class DefaultProbe(Codec owner, TypeMember member, Codec codec)
         try
         {
             var json = StoredForm.ToJson(ValueWriter.Encode(codec, getValue(probe), ValueUse.State, member.Name));
-            return json.Length <= MaxJsonBytes ? Encoding.UTF8.GetString(json) : DigestPrefix + Digest.Of(json).ToHex();
+            return json.Length <= MaxJsonBytes
+                ? Encoding.UTF8.GetString(json)
+                : SchemaLine.DigestPrefix + Digest.Of(json).ToHex();
         }
         // If the constructor fails for a real value too, reading that value reports it.
         catch (Exception failure) when (!ReplicatedState.IsOfThisMachine(failure))
         {
-            return Unknown;
+            return SchemaLine.UnknownDefault;
         }
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 

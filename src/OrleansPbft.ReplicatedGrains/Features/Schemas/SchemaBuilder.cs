@@ -1,6 +1,7 @@
 using System.Reflection;
 using System.Runtime.CompilerServices;
 using Orleans.Streams;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Reflection;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
@@ -34,7 +35,7 @@ internal sealed partial class SchemaComparison
         _classes = classes;
         _grain = grain;
         _evaluatesDefaults = evaluatesDefaults;
-        Schema = SchemaBuilder.Describe(grain, (recorded?.Slots ?? []).Concat(slots));
+        Schema = SchemaBuilder.Describe(grain, MessageSlot.In(recorded).Concat(slots));
         _recorded = recorded ?? Schema;
         if (recorded is not null)
             CompareGrain();
@@ -394,7 +395,7 @@ internal sealed partial class SchemaComparison
     {
         if (old is { Default: null } || now.Source is null)
             return;
-        var recorded = old?.Default ?? DefaultProbe.Unknown;
+        var recorded = old?.Default ?? SchemaLine.UnknownDefault;
         var current = now.Source switch
         {
             ParameterInfo { HasDefaultValue: true } parameter => FormattableString.Invariant(
@@ -412,10 +413,10 @@ internal sealed partial class SchemaComparison
             return;
         }
 
-        if (current == DefaultProbe.Unknown)
+        if (current == SchemaLine.UnknownDefault)
             current = recorded;
         if (
-            recorded != DefaultProbe.Unknown
+            recorded != SchemaLine.UnknownDefault
             && recorded != current
             && (now.Source as DefaultProbe)?.Rewrite(_classes, recorded) != current
         )
@@ -423,12 +424,12 @@ internal sealed partial class SchemaComparison
                 place,
                 $"is {recorded} in the values that were stored without it, and would become {current}. Keep that default, and assign the new value in your code."
             );
-        else if (current == DefaultProbe.Computed && recorded != current && (place.IsMessage || place.IsJournal))
+        else if (current == SchemaLine.ComputedDefault && recorded != current && (place.IsMessage || place.IsJournal))
             Conflict(
                 place,
                 "is new and has a computed default, so older messages would get another value each time they are read. Give it a constant default such as null, and assign its value where you create the message."
             );
-        if (now.Default is null or DefaultProbe.Unknown)
+        if (now.Default is null or SchemaLine.UnknownDefault)
             now.Default = current;
     }
 

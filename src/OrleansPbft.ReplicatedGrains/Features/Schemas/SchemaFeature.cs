@@ -1,3 +1,4 @@
+using OrleansPbft.Client;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -28,6 +29,9 @@ internal sealed class SchemaFeature : CallFeature
             new RemovalTimes(call.State).Add(type, call.Ordered!.Context);
         return false;
     }
+
+    public override byte[]? TryAnswer(BuiltInCall call) =>
+        call.Name == nameof(GrainCall.GetSchema) ? SchemaQuery.Answer(call.Class, call.Argument<string?>(1)) : null;
 
     public override void AfterCall(RunningCall call)
     {

@@ -1,4 +1,5 @@
 using System.Buffers;
+using OrleansPbft.Client;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
 
@@ -263,7 +264,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             return new(
                 row.ToArray(),
                 StoredRecords.Encode($"{schema}"),
-                [.. schema.Slots],
+                [.. MessageSlot.In(schema)],
                 recorded is null
                     ? []
                     : [.. PartsOf(schema).Except(PartsOf(recorded)).Select(static part => part.Member)],

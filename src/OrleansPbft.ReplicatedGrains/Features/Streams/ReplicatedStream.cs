@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Streams;
+using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 

@@ -68,6 +68,7 @@ internal sealed class HostileOrganisation
             ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
             ["Grains/GetMigrationStatus"] = () => Encode(GrainCall.GetMigrationStatus(Grain, after: null)),
             ["Grains/GetOutcome"] = () => Encode(GrainCall.GetOutcome("id", Owner())),
+            ["Grains/GetSchema"] = () => Encode(GrainCall.GetSchema(Grain)),
             ["Grains/ListStates"] = () => Encode(GrainCall.ListStates(Grain, after: null, limit: 10)),
             ["Grains/FindStates"] = () => Encode(GrainCall.FindStates(Grain, Index, RangeQuery.All, null, 10, false)),
             ["Grains/ReadState"] = () => Encode(GrainCall.ReadState(Grain, Owner(), offset: 0, digest: null)),

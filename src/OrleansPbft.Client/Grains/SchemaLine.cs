@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Text;
+using OrleansPbft.Core;
 
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Client;
 
 /// <summary>
 /// One line of a schema, such as <c>member 0 name=cents type=int64</c>, with the lines that are indented below it. A
@@ -10,6 +11,15 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="key">The name, id or position by which stored data refers to this line.</param>
 internal sealed class SchemaLine(SchemaKind kind, string key)
 {
+    /// <summary>Marks a default that no call has needed yet, or whose constructor fails in a synthetic call.</summary>
+    public const string UnknownDefault = "unknown";
+
+    /// <summary>Stands for a default that depends on the time, on random numbers, on the caller or on the grain's key.</summary>
+    public const string ComputedDefault = "computed";
+
+    /// <summary>Precedes the digest that stands for a long default.</summary>
+    public const string DigestPrefix = "sha256:";
+
     private const int Indent = 2;
 
     private static readonly string[] Order =
@@ -36,10 +46,6 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
 
     public List<SchemaLine> Children { get; init; } = [];
 
-    /// <summary>The messages that the schema of a grain type describes.</summary>
-    public IEnumerable<MessageSlot> Slots =>
-        Children.Where(static line => line.IsMessage).Select(static line => new MessageSlot(line.Kind, line.Key));
-
     /// <summary>The name in the code.</summary>
     public string Name
     {
@@ -58,7 +64,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
     public string? Type
     {
         get => Get("type");
-        init => _properties["type"] = value;
+        set => _properties["type"] = value;
     }
 
     /// <summary>The names of the elements of all tuples in <see cref="Type"/>, with commas between them.</summary>
@@ -103,14 +109,19 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
         init => _properties["shape"] = value;
     }
 
-    /// <summary>The type of a class or an enum, a parameter, or a member's <see cref="DefaultProbe"/>; null if the line was parsed.</summary>
+    /// <summary>The type of a class or an enum, a parameter, or a member's <c>DefaultProbe</c>; null if the line was parsed.</summary>
     public object? Source { get; init; }
 
     /// <summary>True for a state or a durable collection.</summary>
     public bool IsFacet => kind is >= SchemaKind.State and <= SchemaKind.Dictionary;
 
-    /// <summary>True for a line that has a <see cref="MessageSlot"/>.</summary>
+    /// <summary>True for a line that describes a stored message, and no state.</summary>
     public bool IsMessage => kind is >= SchemaKind.Call and <= SchemaKind.Result;
+
+    /// <summary>True if a <see cref="Default"/> is JSON, and not its digest or one of the constants above.</summary>
+    public static bool IsValue(string? recorded) =>
+        recorded is not (null or UnknownDefault or ComputedDefault)
+        && !recorded.StartsWith(DigestPrefix, StringComparison.Ordinal);
 
     public static string WordOf(SchemaKind kind) => $"{kind}".ToLowerInvariant();
 
@@ -131,7 +142,7 @@ internal sealed class SchemaLine(SchemaKind kind, string key)
                 || depth == 0 != (line.Kind == SchemaKind.Grain)
             )
                 throw new InvalidDataException(
-                    $"Line {index + 1} of the schema is malformed: {GrainFailure.Shorten(content, 100)}"
+                    $"Line {index + 1} of the schema is malformed: {ErrorText.Abridge(content, 100)}"
                 );
             levels[depth].Add(line);
             levels = [.. levels.Take(depth + 1), line.Children];

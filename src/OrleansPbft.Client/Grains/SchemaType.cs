@@ -1,4 +1,4 @@
-namespace OrleansPbft.ReplicatedGrains;
+namespace OrleansPbft.Client;
 
 /// <summary>A type in a schema, such as <c>list&lt;Order&gt;</c> or <c>int64?</c>.</summary>
 /// <param name="Name">In lower case for a built-in type. Otherwise the key of a class or an enum in the schema.</param>
