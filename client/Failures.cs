@@ -2,6 +2,7 @@ using System.Security.Cryptography;
 using OrleansPbft.ClientConsole.Backups;
 using OrleansPbft.ClientConsole.Clusters;
 using OrleansPbft.ClientConsole.Ledger;
+using OrleansPbft.ClientConsole.Tables;
 
 namespace OrleansPbft.ClientConsole;
 
@@ -42,6 +43,7 @@ internal static class Failures
             PbftException other => Of(ExitCode.Failure, other),
             StartFailedException failure => CommandOutput.Error(ExitCode.Failure, "not-started", failure.Lines),
             OfflineTaskException failure => CommandOutput.Error(ExitCode.Failure, "file", failure.Lines),
+            TableException failure => CommandOutput.Error(ExitCode.Failure, "file", failure.Lines),
             AuditFailedException failure => CommandOutput.Error(ExitCode.Failure, "audit-failed", failure.Message),
             NotSupportedException { Message: LedgerClient.NoLedger } => CommandOutput.Error(
                 ExitCode.Failure,

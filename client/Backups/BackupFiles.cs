@@ -132,7 +132,9 @@ internal static class BackupFiles
         }
     }
 
-    private static BackupSummary Read(string path, ConsoleIo io, Action<string, Row> onEntry)
+    /// <summary>Verifies a backup, and passes each entry on with the name of its table.</summary>
+    /// <inheritdoc cref="Verify"/>
+    public static BackupSummary Read(string path, ConsoleIo io, Action<string, Row> onEntry)
     {
         try
         {

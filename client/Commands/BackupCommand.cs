@@ -64,12 +64,18 @@ internal static class BackupCommand
 
     private static Command CreateExport(CommandContext context)
     {
-        var command = new Command("export", "Write the data of a backup as JSON Lines.");
+        var command = new Command("export", "Write the data of a backup as JSON Lines, or one type's states as CSV.");
         var backup = AddBackup(command);
-        var output = command.AddRequired<FileInfo>("--out", "file", "The new file.");
-        return context.WithAction(command, async (parse, _) =>
+        var output = command.AddOption<FileInfo?>("--out", "file", "The new file. A table can also go to a pipe.");
+        var table = new ExtractOptions(context, command);
+        return context.WithAction(command, async (parse, cancelled) =>
         {
-            var file = parse.GetRequiredValue(output);
+            if (
+                await table.TryWriteAsync(parse, parse.GetRequiredValue(backup), parse.GetValue(output), cancelled) is
+                { } written
+            )
+                return written;
+            var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
             var summary = await WriteNewAsync(file, async path =>
             {
                 await using var lines = PrivateFiles.Create(path);
@@ -82,7 +88,7 @@ internal static class BackupCommand
     /// <summary>
     /// Writes a new file under a temporary name, and renames it only when it is complete and verified.
     /// </summary>
-    private static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
+    internal static async Task<T> WriteNewAsync<T>(FileInfo file, Func<string, Task<T>> write)
     {
         if (Path.Exists(file.FullName))
             throw new IOException($"{file} exists already. Nothing is overwritten.");
@@ -104,7 +110,7 @@ internal static class BackupCommand
     private static Argument<FileInfo> AddBackup(Command command) =>
         command.AddArgument<FileInfo>("backup", "A file that 'backup' made.");
 
-    private static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
+    internal static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
     {
         var (cluster, epoch) = (summary.Cluster.Id, summary.Cluster.Current.Epoch);
         var proof = summary.Signers is []

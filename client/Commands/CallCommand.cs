@@ -91,7 +91,7 @@ internal static class CallCommand
         return CommandOutput.Done(lines, new { grains = JsonSerializer.SerializeToNode(grains, GrainClient.Json) });
     }
 
-    private static MethodContract Find(GrainContract[] grains, string name, string? method)
+    internal static MethodContract Find(GrainContract[] grains, string name, string? method)
     {
         var grain = grains.FirstOrDefault(candidate => candidate.Name == name)
             ?? throw new UsageException(

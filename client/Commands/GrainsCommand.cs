@@ -1,6 +1,5 @@
 using System.CommandLine;
 using System.Text.Json;
-using System.Text.Json.Nodes;
 using OrleansPbft.Client;
 
 namespace OrleansPbft.ClientConsole.Commands;
@@ -9,7 +8,7 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal static class GrainsCommand
 {
     public static Command Create(CommandContext context) =>
-        new("grains", "Read the data of grains; manage roles, the outbox and failed work.")
+        new("grains", "Read and load the data of grains; manage roles, the outbox and failed work.")
         {
             CreateKeys(context),
             IndexCommands.CreateFind(context),
@@ -20,6 +19,7 @@ internal static class GrainsCommand
             CreateWatch(context),
             HistoryCommands.CreateHistory(context),
             HistoryCommands.CreateProve(context),
+            LoadCommand.Create(context),
             OutcomeCommand.Create(context),
             RolesCommand.Create(context),
             OutboxCommand.Create(context),
@@ -27,32 +27,23 @@ internal static class GrainsCommand
             QuarantineCommand.Create(context),
         };
 
-    public static CommandOutput ShowKeys(IReadOnlyList<string> keys, string? next, object page, params string[] notes)
-    {
-        string[] end =
-            next is not null ? [$"  There are more: {ShellWord.OfCursor(next)}"]
-            : keys.Count == 0 ? ["There are none."]
-            : [];
-        return CommandOutput.Done(
-            [.. keys, .. end, .. notes],
-            JsonSerializer.SerializeToElement(page, GrainClient.Json)
-        );
-    }
-
     private static Command CreateKeys(CommandContext context)
     {
         var command = new Command("keys", "List the grains of a type that exist.");
         var grain = AddGrain(command, context);
-        var after = command.AddOption<string?>("--after", "key", "Begin after this key.");
-        var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
-        return context.WithAction(command, async (parse, cancelled) =>
+        var pages = new PageOptions(context, command, "key", "Begin after this key.");
+        return context.WithAction(command, (parse, cancelled) =>
         {
-            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var page = await grains.ReadAsync<KeyPage>(
-                GrainCall.ListKeys(parse.GetRequiredValue(grain), parse.GetValue(after), parse.GetValue(limit)),
+            var type = parse.GetRequiredValue(grain);
+            return pages.ShowAsync<KeyPage>(
+                parse,
+                type,
+                (after, limit) =>
+                    pages.HasStates(parse)
+                        ? GrainCall.ListStates(type, after, limit)
+                        : GrainCall.ListKeys(type, after, limit),
                 cancelled
             );
-            return ShowKeys(page.Keys, page.Next, page);
         });
     }
 
@@ -64,8 +55,9 @@ internal static class GrainsCommand
         return context.WithAction(command, async (parse, cancelled) =>
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            var state = await grains.ReadAsync<JsonObject?>(
-                GrainCall.GetState(parse.GetRequiredValue(grain), parse.GetRequiredValue(key)),
+            var state = await grains.GetStateAsync(
+                parse.GetRequiredValue(grain),
+                parse.GetRequiredValue(key),
                 cancelled
             );
             return state is null

@@ -13,49 +13,38 @@ internal static class IndexCommands
         var grain = GrainsCommand.AddGrain(command, context);
         var index = command.AddArgument<string>("index", "The index, such as Owner.");
         var range = new RangeOptions(command);
-        var after = command.AddOption<string?>("--after", "cursor", "Continue after an earlier page.");
-        var limit = command.AddOption("--limit", "number", "How many keys at most, up to 1000.", 100);
+        var pages = new PageOptions(context, command, "cursor", "Continue after an earlier page.");
         var unindexed = command.AddFlag("--unindexed", "List the grains for which the index has failed instead.");
         var incomplete = command.AddFlag("--allow-incomplete", "Answer although the index has failed for some grains.");
         index.CompletionSources.Add(line =>
             IndexesOf(context.KnownGrains(), line.ParseResult.GetValue(grain)).Select(static contract => contract.Name)
         );
 
-        return context.WithAction(command, async (parse, cancelled) =>
+        return context.WithAction(command, (parse, cancelled) =>
         {
             var (type, name) = (parse.GetRequiredValue(grain), parse.GetRequiredValue(index));
             var query = range.Read(parse);
-            if (parse.GetValue(unindexed) && (query is not ([], null, null, null, false) || parse.GetValue(incomplete)))
-                throw new UsageException(
-                    "Unindexed grains have no value. Use --unindexed without a range and --allow-incomplete."
-                );
-
-            var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            if (parse.GetValue(unindexed))
-            {
-                var failed = await grains.ReadAsync<KeyPage>(
-                    GrainCall.ListUnindexedKeys(type, name, parse.GetValue(after), parse.GetValue(limit)),
+            var allowsIncomplete = parse.GetValue(incomplete);
+            if (!parse.GetValue(unindexed))
+                return pages.ShowAsync<IndexPage>(
+                    parse,
+                    type,
+                    (after, limit) =>
+                        pages.HasStates(parse)
+                            ? GrainCall.FindStates(type, name, query, after, limit, allowsIncomplete)
+                            : GrainCall.FindKeys(type, name, query, after, limit, allowsIncomplete),
                     cancelled
                 );
-                return GrainsCommand.ShowKeys(failed.Keys, failed.Next, failed);
-            }
-
-            var page = await grains.ReadAsync<IndexPage>(
-                GrainCall.FindKeys(
-                    type,
-                    name,
-                    query,
-                    parse.GetValue(after),
-                    parse.GetValue(limit),
-                    parse.GetValue(incomplete)
-                ),
+            if (query is not ([], null, null, null, false) || allowsIncomplete || pages.HasStates(parse))
+                throw new UsageException(
+                    "Unindexed grains have no value. Use --unindexed without a range, --state and --allow-incomplete."
+                );
+            return pages.ShowAsync<KeyPage>(
+                parse,
+                type,
+                (after, limit) => GrainCall.ListUnindexedKeys(type, name, after, limit),
                 cancelled
             );
-            string[] notes =
-                page.Unindexed > 0
-                    ? [$"  Grains that could not be indexed: {page.Unindexed:N0}. --unindexed lists them."]
-                    : [];
-            return GrainsCommand.ShowKeys(page.Keys, page.Next, page, notes);
         });
     }
 

@@ -1,0 +1,17 @@
+namespace OrleansPbft.ClientConsole.Tables;
+
+/// <summary>A cell of a table, without its quotes and without the apostrophe that protects it.</summary>
+/// <param name="Text">Null for an empty cell without quotes, as in PostgreSQL's COPY.</param>
+internal readonly record struct Cell(string? Text, bool IsQuoted = false)
+{
+    /// <summary>
+    /// The first cell of an object whose members are all null, which would otherwise look like a null object. It is
+    /// written as a lone apostrophe, which no text is.
+    /// </summary>
+    public static Cell ObjectMark { get; } = new("");
+
+    /// <summary>True for the words that databases write for null. Without quotes they are ambiguous.</summary>
+    public static bool IsNullWord(string text) => text is "NULL" or @"\N";
+
+    public static Cell Of(string? text) => new(text, IsQuoted: text is "");
+}

@@ -1,0 +1,34 @@
+namespace OrleansPbft.ClientConsole.Tables;
+
+/// <summary>The user's choices about how to read a table. Without a choice, a cell that needs it is refused.</summary>
+internal sealed record TableFormat(string KeyColumn)
+{
+    public IReadOnlyList<string> IgnoredColumns { get; init; } = [];
+
+    public bool? HasDecimalComma { get; init; }
+
+    /// <summary>A pattern of .NET, such as <c>d/M/yyyy</c>.</summary>
+    public string? DateFormat { get; init; }
+
+    public TimeZoneInfo? TimeZone { get; init; }
+
+    public bool? RemovesApostrophes { get; init; }
+
+    /// <summary>The text that means null if it has no quotes.</summary>
+    public string? NullWord { get; init; }
+
+    /// <summary>Is equal for two formats that read the same calls from a file.</summary>
+    public string Fingerprint =>
+        string.Join(
+            '\n',
+            [
+                Column.Normalize(KeyColumn),
+                $"{HasDecimalComma}",
+                DateFormat,
+                TimeZone?.Id,
+                $"{RemovesApostrophes}",
+                NullWord,
+                .. IgnoredColumns.Select(Column.Normalize).Order(StringComparer.Ordinal),
+            ]
+        );
+}

@@ -1,0 +1,197 @@
+using System.Security.Cryptography;
+using System.Text;
+using OrleansPbft.Client;
+
+namespace OrleansPbft.ClientConsole.Tables;
+
+/// <summary>Checks a table, begins or continues its load, and reports the result.</summary>
+internal sealed record TableLoad(string Grain, string Method, string File, TableFormat Format)
+{
+    private const int MaxShownRows = 5;
+    private const int ProgressEveryRows = 100;
+
+    /// <summary>Null for the default, which is beside the table.</summary>
+    public string? ProgressPath { get; init; }
+
+    public bool IsDryRun { get; init; }
+
+    /// <inheritdoc cref="RowSender.ResendsInDoubt"/>
+    public bool ResendsInDoubt { get; init; }
+
+    public async Task<CommandOutput> RunAsync(
+        GrainClient grains,
+        ClusterId cluster,
+        int maxRequestBytes,
+        ConsoleIo io,
+        CancellationToken cancellationToken
+    )
+    {
+        var schema = await grains.GetSchemaAsync(Grain, Method, cancellationToken);
+        using var file = await TableFile.OpenAsync(File, cancellationToken);
+        using var table = new CallTable(file, schema, Format, maxRequestBytes);
+        table.Check(io, cancellationToken);
+        if (ResendsInDoubt && table.Origin is null)
+            throw new UsageException(
+                "--resend-in-doubt is for a file of rejected rows, from which you have deleted those that have run."
+            );
+        if (IsDryRun)
+            return CommandOutput.Done(
+                [
+                    $"{File} has {Rows(table.Count)} below its header in line {table.Map.Header.Line}. All fit {Grain}.{Method}. Nothing was sent.",
+                ],
+                new { rows = table.Count }
+            );
+
+        // Every answer about an id has the retention, in a local cluster too.
+        var retention = (
+            await grains.ReadAsync<CallIdOutcome>(GrainCall.GetOutcome("load"), cancellationToken)
+        ).RetentionSeconds;
+        var format = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(Format.Fingerprint)));
+        LoadBinding wanted = new(
+            $"{cluster}",
+            $"{grains.Client.Id}",
+            $"{Grain}.{Method}",
+            file.Digest,
+            format,
+            table.Count
+        );
+        using var progress = LoadProgress.Open(Locate(table, wanted));
+        RequireBinding(progress, wanted, table.Origin);
+        progress.BeginRun(retention, handsOver: table.Origin is not null);
+        RowSender sender = new(grains, progress.Binding.Id, progress.Retention, io.Time)
+        {
+            ResendsInDoubt = ResendsInDoubt,
+        };
+        return await SendAsync(table, progress, sender, io, cancellationToken);
+    }
+
+    private static string Rows(long count) => count == 1 ? "1 row" : $"{count:N0} rows";
+
+    private string Locate(CallTable table, LoadBinding wanted)
+    {
+        if (table.Origin is { } origin)
+            return ProgressPath
+                ?? LoadProgress.Find(Path.GetDirectoryName(File) is [_, ..] folder ? folder : ".", origin)
+                ?? throw new IOException(
+                    $"{File} has rejected rows of {origin}, but the progress file of that load is not in its folder, or is in use. Give it as --progress. To load the rows as a new table, delete the column {RejectedFile.RowColumn}."
+                );
+        var path = ProgressPath ?? File + LoadProgress.Extension;
+        if (!Path.Exists(path))
+            LoadProgress.Create(path, wanted);
+        return path;
+    }
+
+    private void RequireBinding(LoadProgress progress, LoadBinding wanted, string? origin)
+    {
+        var bound = progress.Binding;
+        var problem =
+            origin is not null && origin != bound.Id ? $"is of {bound.Id}, but the rows are of {origin}."
+            : bound.Cluster != wanted.Cluster
+                ? $"is of a load into the cluster {bound.Cluster}, but this is {wanted.Cluster}."
+            : bound.Client != wanted.Client
+                ? $"is of a load with the key {bound.Client}, but yours is {wanted.Client}. Continue with that key."
+            : bound.Call != wanted.Call ? $"is of a load through {bound.Call}."
+            : origin is not null ? null
+            : bound.File != wanted.File
+                ? $"is of a load of other contents, so {File} has changed. Continue with the unchanged file, and make corrections in the file of rejected rows."
+            : bound.Format != wanted.Format
+                ? "is of a load with other options for reading the table. Continue with the same options."
+            : null;
+        if (problem is null)
+            return;
+        var (done, sent) = (0L, 0L);
+        for (var row = 1L; row <= bound.Rows; row++)
+        {
+            var state = progress.Read(row).State;
+            (done, sent) = (done + (state == RowState.Done ? 1 : 0), sent + (state == RowState.Sent ? 1 : 0));
+        }
+
+        throw new TableException([
+            $"{progress.Path} {problem}",
+            $"Of that load's {Rows(bound.Rows)}, {done:N0} are loaded and {sent:N0} in doubt. For a new load, which runs every row, delete the progress file, or give another as --progress.",
+        ]);
+    }
+
+    private async Task<CommandOutput> SendAsync(
+        CallTable table,
+        LoadProgress progress,
+        RowSender sender,
+        ConsoleIo io,
+        CancellationToken cancellationToken
+    )
+    {
+        var (counts, ended) = (new long[Enum.GetValues<RowEnd>().Length], 0L);
+        List<string> shown = [];
+        using var rejected = new RejectedFile(table.Map, progress.Binding.Id);
+        using var loader = new TableLoader(table, progress, sender, OnEnded);
+        var failure = await loader.RunAsync(cancellationToken);
+        io.ShowProgress("");
+        if (failure is not null)
+            return Interrupted(
+                failure,
+                $"The load has stopped, with at least {Rows(Loaded())} of {table.Count:N0} loaded."
+            );
+
+        var path = Loaded() < table.Count ? rejected.Save(progress.Path) : null;
+        var json = new
+        {
+            rows = table.Count,
+            loaded = counts[(int)RowEnd.Loaded],
+            loadedEarlier = counts[(int)RowEnd.LoadedEarlier],
+            rejected = counts[(int)RowEnd.Rejected],
+            waiting = counts[(int)RowEnd.Waiting],
+            inDoubt = counts[(int)RowEnd.InDoubt],
+            progressFile = Path.GetFullPath(progress.Path),
+            rejectedFile = path is null ? null : Path.GetFullPath(path),
+        };
+        (long Count, string Words)[] others =
+        [
+            (json.loadedEarlier, "loaded earlier"),
+            (json.rejected, "rejected"),
+            (json.waiting, "waiting"),
+            (json.inDoubt, "in doubt"),
+        ];
+        var summary =
+            $"{Rows(json.rows)}: {json.loaded:N0} loaded{string.Concat(others.Where(static one => one.Count > 0).Select(static one => $", {one.Count:N0} {one.Words}"))}.";
+        return path is null
+            ? CommandOutput.Done(
+                [summary, $"  Keep {progress.Path}. Without it, the same command runs every row again."],
+                json
+            )
+            : CommandOutput.Done(
+                [
+                    summary,
+                    .. shown,
+                    $"{path} has the rows that are not loaded, with their reasons. Correct it, and load it with the same options and --apostrophes remove.",
+                ],
+                json
+            ) with
+            {
+                ExitCode = json.inDoubt > 0 ? ExitCode.NoQuorum : ExitCode.Failure,
+            };
+
+        long Loaded() => counts[(int)RowEnd.Loaded] + counts[(int)RowEnd.LoadedEarlier];
+
+        void OnEnded(TableRow row, RowResult result)
+        {
+            var count = ++counts[(int)result.End!.Value];
+            if (result.Progress.State != RowState.Done)
+                rejected.Add(row, result.Reason);
+            if (result.Progress.State != RowState.Done && count <= MaxShownRows)
+                shown.Add($"  Line {row.Line}, key {row.Call.Key}: {result.Reason}");
+            if (++ended % ProgressEveryRows == 0)
+                io.ShowProgress($"loading: {ended:N0} of {table.Count:N0} rows, {ended - Loaded():N0} not loaded");
+        }
+    }
+
+    private static CommandOutput Interrupted(Exception failure, string summary) =>
+        CommandOutput.Error(
+            Failures.Describe(failure)!.ExitCode,
+            (failure as PbftException)?.Code ?? "stopped",
+            [
+                .. failure is PbftException ? [failure.Message] : Array.Empty<string>(),
+                $"{summary} Run the same command soon to continue. No row runs twice.",
+            ],
+            new { mayHaveExecuted = true }
+        );
+}

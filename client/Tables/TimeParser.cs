@@ -1,0 +1,128 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace OrleansPbft.ClientConsole.Tables;
+
+/// <summary>Converts dates and times to ISO 8601. It guesses no order, no century and no zone.</summary>
+/// <remarks>Each method throws a <see cref="FormatException"/> whose message continues a sentence that begins with the cell.</remarks>
+internal sealed partial class TimeParser(TableFormat format)
+{
+    private const int MaxDecimals = 7; // of .NET. NodaTime's types have two more
+
+    private static readonly string[] Unambiguous =
+    [
+        "yyyy-M-d",
+        "yyyy/M/d",
+        "yyyy.M.d",
+        "yyyyMMdd",
+        "d MMM yyyy",
+        "d MMMM yyyy",
+        "d-MMM-yyyy",
+        "MMM d, yyyy",
+        "MMMM d, yyyy",
+    ];
+
+    private static readonly string[] DayFirst = ["d/M/yyyy", "d-M-yyyy", "d.M.yyyy"];
+    private static readonly string[] MonthFirst = ["M/d/yyyy", "M-d-yyyy"]; // no country writes this order with dots
+    private static readonly string[] Clocks = ["H:mm:ss", "H:mm", "h:mm:sstt", "h:mmtt"];
+
+    public static bool Reads(string type) =>
+        type
+            is "dateonly"
+                or "localdate"
+                or "timeonly"
+                or "localtime"
+                or "datetime"
+                or "localdatetime"
+                or "datetimeoffset"
+                or "offsetdatetime"
+                or "instant";
+
+    /// <param name="type">The name of the type in a schema.</param>
+    public string Parse(string text, string type)
+    {
+        var parts = Grammar().Match(text).Groups;
+        var (date, zone) = (parts["date"].Value, parts["zone"].Value);
+        var time = parts["clock"].Success ? ParseClock(parts["clock"].Value + parts["half"].Value) : default;
+        var decimals = parts["decimals"].Value.TrimEnd('0');
+        if (decimals.Length > MaxDecimals + (type is "timeonly" or "datetime" or "datetimeoffset" ? 0 : 2))
+            throw new FormatException($"has more decimals than the type {type} keeps.");
+        var fraction = decimals is "" ? "" : $".{decimals}";
+        if (type is "timeonly" or "localtime")
+            return date is "" && zone is ""
+                ? string.Create(CultureInfo.InvariantCulture, $"{time:HH:mm:ss}{fraction}")
+                : throw new FormatException("is not a time of day, such as 13:45:00.");
+        var day = ParseDate(date);
+        if (type is "dateonly" or "localdate")
+            return time == default && fraction is "" && zone is ""
+                ? day.ToString("O", CultureInfo.InvariantCulture)
+                : throw new FormatException("has a time, but the column takes only a date.");
+        var local = day.ToDateTime(time);
+        if (type is "localdatetime" && zone is not "")
+            throw new FormatException("has a zone, but the column takes only a local time.");
+        if (type is "localdatetime" || (type is "datetime" && zone is "" && format.TimeZone is null))
+            return string.Create(CultureInfo.InvariantCulture, $"{local:s}{fraction}");
+        var moment = Locate(local, zone);
+        return type is "datetime" or "instant"
+            ? string.Create(CultureInfo.InvariantCulture, $"{moment.UtcDateTime:s}{fraction}Z")
+            : string.Create(CultureInfo.InvariantCulture, $"{local:s}{fraction}{moment:zzz}");
+    }
+
+    private static TimeOnly ParseClock(string text) =>
+        TimeOnly.TryParseExact(text, Clocks, CultureInfo.InvariantCulture, DateTimeStyles.None, out var time)
+            ? time
+            : throw new FormatException("has no valid time of day.");
+
+    private static DateOnly? TryParseDate(string text, params string[] patterns) =>
+        DateOnly.TryParseExact(text, patterns, CultureInfo.InvariantCulture, DateTimeStyles.None, out var date)
+            ? date
+            : null;
+
+    [GeneratedRegex(
+        @"^(?<date>.*?)((^|T|,?\s)(?<clock>[0-9]{1,2}:[0-9]{2}(:[0-9]{2})?)((?<=:..:..)[.,](?<decimals>[0-9]+))?\s?(?<half>[AP]M)?\s?(?<zone>Z|UTC|[+-][0-9]{2}(:?[0-9]{2})?)?)?\z",
+        RegexOptions.ExplicitCapture | RegexOptions.Singleline | RegexOptions.IgnoreCase
+    )]
+    private static partial Regex Grammar();
+
+    private DateOnly ParseDate(string text)
+    {
+        if (format.DateFormat is { } pattern)
+            return TryParseDate(text, pattern, "yyyy-MM-dd")
+                ?? throw new FormatException($"is not a date of the form {pattern}.");
+        if (TryParseDate(text, Unambiguous) is { } date)
+            return date;
+        var (dayFirst, monthFirst) = (TryParseDate(text, DayFirst), TryParseDate(text, MonthFirst));
+        return dayFirst is not null && monthFirst is not null && dayFirst != monthFirst
+            ? throw new FormatException(
+                $"may mean {dayFirst:O} or {monthFirst:O}. Give --date-format {(text.Contains('/', StringComparison.Ordinal) ? "d/M/yyyy or M/d/yyyy" : "d-M-yyyy or M-d-yyyy")}."
+            )
+            : dayFirst
+                ?? monthFirst
+                ?? throw new FormatException(
+                    "is not a date such as 2026-12-31. For another form, give its pattern, as in --date-format d/M/yy."
+                );
+    }
+
+    private DateTimeOffset Locate(DateTime local, string zone)
+    {
+        if (zone is "")
+        {
+            var rules = format.TimeZone
+                ?? throw new FormatException("has no time zone. Give --time-zone, such as UTC or Europe/Berlin.");
+            if (rules.IsInvalidTime(local) || rules.IsAmbiguousTime(local))
+                throw new FormatException(
+                    $"falls into a change of the clocks in {rules.Id}. Add its offset, such as +01:00."
+                );
+            var offset = rules.GetUtcOffset(local);
+            zone = string.Create(CultureInfo.InvariantCulture, $"{(offset < TimeSpan.Zero ? '-' : '+')}{offset:hhmm}");
+        }
+
+        var text = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{local:s}{(char.IsLetter(zone[0]) ? "+0000" : zone.PadRight("+0000".Length, '0'))}"
+        );
+        return DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, out var moment)
+            ? moment
+            : throw new FormatException("has no valid offset from UTC.");
+    }
+}

@@ -1,0 +1,179 @@
+using System.Text;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Serialization.Configuration;
+using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ClientConsole.Tests.Tables;
+
+/// <summary>The commands for tables, with a real cluster.</summary>
+[Trait("Category", "Long")]
+public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClassFixture<TableCommandTests.Cluster>
+{
+    private const int Tills = 20;
+    private const int RowsOfTill = 150;
+
+    [Theory]
+    [InlineData(ProgramProcess.Kill)]
+    [InlineData(ProgramProcess.Interrupt)]
+    public async Task A_load_that_a_signal_has_ended_continues_and_runs_each_row_once(int signal)
+    {
+        var (first, load) = (1000 * signal, WriteTills(1000 * signal));
+        await using (var console = ProgramProcess.Start("Console", cluster.Arguments(load)))
+        {
+            await WaitForRowsAsync(first);
+            console.Signal(signal);
+            Assert.NotEqual(ExitCode.Done, await console.ExitAsync());
+        }
+
+        var resumed = await cluster.RunAsync([.. load, "--json"]);
+
+        Assert.InRange(resumed.Json.GetProperty("loadedEarlier").GetInt32(), 1, (Tills * RowsOfTill) - 1);
+        await AssertEachRowHasRunOnceAsync(first);
+    }
+
+    [Fact]
+    public async Task A_load_outlasts_a_change_of_the_primary()
+    {
+        var load = cluster.RunAsync(WriteTills(first: 100));
+        await WaitForRowsAsync(100);
+        var primary = await FindPrimaryAsync();
+
+        await cluster.RunAsync("fault", $"{primary}", "silent");
+
+        Assert.False(load.IsCompleted);
+        Assert.Equal(ExitCode.Done, (await load).ExitCode);
+        Assert.NotEqual(primary, await FindPrimaryAsync());
+        await cluster.RunAsync("fault", $"{primary}", "heal");
+        await AssertEachRowHasRunOnceAsync(100);
+    }
+
+    [Fact]
+    public async Task Loaded_grains_are_written_as_the_same_table_by_a_list_a_query_and_a_backup()
+    {
+        var note = new string('n', 150_000); // more than a result holds, and more than a row of the state
+        var file = cluster.Write(
+            "deeds.csv",
+            $"key,owner,price,validUntil,note\na,Zoë,1.50,2026-01-01,=1\nb,Zoë,-2,2026-01-02,\nc,Zoë,3,2026-01-03,{note}\n"
+        );
+        Assert.Equal(
+            ExitCode.Done,
+            (await cluster.RunAsync("grains", "load", "Deed", "Issue", file, "--key-column", "key")).ExitCode
+        );
+
+        var listed = await cluster.RunAsync("grains", "keys", "Deed", "--state", "--all", "--csv", "--limit", "1");
+        var found = await cluster.RunAsync("grains", "find", "Deed", "Owner", "Zoë", "--state", "--all", "--csv");
+        var keys = await cluster.RunAsync("grains", "keys", "Deed", "--csv", "--limit", "2");
+        var page = await cluster.RunAsync("grains", "keys", "Deed", "--state", "--json");
+
+        var lines = Encoding.UTF8.GetString(Encoding.Latin1.GetBytes(listed.Output)).Split("\r\n");
+        Assert.Equal(5, lines.Length);
+        Assert.StartsWith(
+            "\uFEFFkey,owner,price,validUntil,kind,note,place.town,place.floor,units,",
+            lines[0],
+            StringComparison.Ordinal
+        );
+        Assert.StartsWith("a,Zoë,1.50,2026-01-01,Wind,'=1,,,1,", lines[1], StringComparison.Ordinal);
+        Assert.Contains(note, lines[3], StringComparison.Ordinal);
+        Assert.Equal(listed, found);
+        Assert.Equal(("key\r\na\r\nb\r\n", "  There are more: --after b\n"), (keys.Output[3..], keys.Errors));
+        Assert.Empty(JsonFields.Problems("grains keys", page.Json));
+        Assert.Equal("a\nb\nc\n", (await cluster.RunAsync("grains", "keys", "Deed", "--all", "--limit", "2")).Output);
+        Assert.Contains(
+            note,
+            (await cluster.RunAsync("grains", "state", "Deed", "c")).Output,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Theory]
+    [InlineData("Till Amounts", "read-only")]
+    [InlineData("Till Ad", "Did you mean 'Add'?")]
+    [InlineData("Till Add --date-format dd/mm/yyyy", "--date-format needs")]
+    [InlineData("Till Add --date-format d/M", "--date-format needs")]
+    [InlineData("Till Add --time-zone Atlantis", "no time zone")]
+    public async Task A_wrong_command_line_is_refused(string words, string problem)
+    {
+        var run = await cluster.RunAsync(["grains", "load", .. words.Split(' '), "none.csv", "--key-column", "till"]);
+
+        Assert.Equal(ExitCode.Usage, run.ExitCode);
+        Assert.Contains(problem, run.Errors, StringComparison.Ordinal);
+    }
+
+    private string[] WriteTills(int first)
+    {
+        var rows = Enumerable.Range(0, Tills * RowsOfTill).Select(row => $"{first + (row % Tills)},{row / Tills}\n");
+        return
+        [
+            "grains",
+            "load",
+            "Till",
+            "Add",
+            cluster.Write($"{first}.csv", $"till,amount\n{string.Concat(rows)}"),
+            "--key-column",
+            "till",
+        ];
+    }
+
+    private Task WaitForRowsAsync(int till) =>
+        TestSilo.Eventually(async () => await AmountsOfAsync(till) is [_, _, ..]);
+
+    private Task<List<int>> AmountsOfAsync(int till) => cluster.Client.GetGrain<ITill>(till).Amounts();
+
+    private async Task<int> FindPrimaryAsync() =>
+        (await cluster.RunAsync("status", "--json")).Json.GetProperty("primary").GetInt32();
+
+    private async Task AssertEachRowHasRunOnceAsync(int first)
+    {
+        for (var till = first; till < first + Tills; till++)
+            Assert.Equal(Enumerable.Range(0, RowsOfTill), await AmountsOfAsync(till));
+    }
+
+    public sealed class Cluster : IAsyncLifetime
+    {
+        private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-tables-");
+        private TestSilo _silo = null!;
+
+        public PbftClient Client { get; private set; } = null!;
+
+        public async ValueTask InitializeAsync()
+        {
+            _silo = await TestSilo.StartWithAsync(static silo =>
+            {
+                // The grains' assembly has no generated manifest, so that no other silo of this process runs them.
+                silo.Services.Configure<TypeManifestOptions>(static manifest =>
+                    manifest.InterfaceImplementations.UnionWith([typeof(Deed), typeof(Till)])
+                );
+                silo.AddPbftLocalCluster(static options =>
+                    {
+                        options.JournalDirectory = PbftOptions.InMemory;
+                        options.FaultInjection.Enabled = true;
+                    })
+                    .AddPbftEndpoints(TestSilo.AnyPort);
+            });
+            Client = await PbftClient.ConnectAsync(new PbftClientOptions { Endpoints = [new(_silo.Address)] });
+        }
+
+        public string PathOf(string name) => Path.Combine(_folder.FullName, name);
+
+        public string Write(string name, string text)
+        {
+            File.WriteAllText(PathOf(name), text);
+            return PathOf(name);
+        }
+
+        public string[] Arguments(string[] command) =>
+            [.. command, "--endpoint", _silo.Address, "--key", PathOf("key.pem")];
+
+        public async ValueTask DisposeAsync()
+        {
+            await Client.DisposeAsync();
+            await _silo.DisposeAsync();
+            _folder.Delete(recursive: true);
+        }
+
+        internal Task<ConsoleRun> RunAsync(params string[] command) => ConsoleRun.OfAsync(Arguments(command));
+    }
+}

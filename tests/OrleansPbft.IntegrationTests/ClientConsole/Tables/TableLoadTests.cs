@@ -1,0 +1,301 @@
+using System.Text.Json;
+using OrleansPbft.ClientConsole.Tables;
+using OrleansPbft.Simulator.Grains;
+using OrleansPbft.Tests;
+
+namespace OrleansPbft.ClientConsole.Tests.Tables;
+
+public sealed class TableLoadTests : IDisposable
+{
+    private readonly TableRig _rig = new();
+
+    private string Rejected => _rig.PathOf("table.rejected.csv");
+
+    [Fact]
+    public async Task Equal_rows_are_separate_calls_and_a_second_run_days_later_sends_none()
+    {
+        var load = Tills("1,5", "01,5", "2,7", "1,6");
+
+        var first = await _rig.RunAsync(load);
+        _rig.Tester.Time += TimeSpan.FromDays(9);
+        var second = await _rig.RunAsync(load);
+
+        Assert.Equal((ExitCode.Done, "4 rows: 4 loaded."), SummaryOf(first));
+        Assert.Equal((ExitCode.Done, "4 rows: 0 loaded, 4 loaded earlier."), SummaryOf(second));
+        Assert.Equal([5, 5, 6], await _rig.AmountsOf(1));
+        Assert.Empty(JsonFields.Problems("grains load", JsonSerializer.SerializeToElement(first.Json)));
+    }
+
+    [Fact]
+    public async Task Rows_wait_behind_a_rejected_one_and_the_corrected_file_runs_each_once()
+    {
+        var load = TableRig.OfTills(_rig.Write("till;amount;note\n1;1;a\n1;-2;=A1\n2;3;b\n1;4;\"\"\n"));
+
+        var first = await _rig.RunAsync(load);
+
+        Assert.Equal((ExitCode.Failure, "4 rows: 2 loaded, 1 rejected, 1 waiting."), SummaryOf(first));
+        Assert.Matches(
+            """^till;amount;note;\$row;\$reason\r\n1;-2;'=A1;load-\w+/0+2;'-2 is negative.\r\n1;4;"";load-\w+/0+4;Not sent.*\r\n$""",
+            await File.ReadAllTextAsync(Rejected, TestContext.Current.CancellationToken)
+        );
+
+        var corrected = Correct(static text => text.Replace("1;-2", "1;2", StringComparison.Ordinal));
+
+        Assert.Equal((ExitCode.Done, "2 rows: 2 loaded."), SummaryOf(await _rig.RunAsync(corrected)));
+        Assert.Equal((ExitCode.Done, "2 rows: 0 loaded, 2 loaded earlier."), SummaryOf(await _rig.RunAsync(corrected)));
+        Assert.Equal((ExitCode.Done, "4 rows: 0 loaded, 4 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Equal([1, 2, 4], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task A_row_that_has_failed_for_good_gets_a_new_id_and_its_old_file_does_not_run_it_again()
+    {
+        var load = Tills("1,1", "1,2");
+        await SetClosedAsync(true);
+        await _rig.RunAsync(load);
+        await SetClosedAsync(false);
+
+        await _rig.RunAsync(load);
+        await _rig.RunAsync(Correct(static text => text));
+
+        Assert.Equal([1, 2], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task The_first_file_does_not_send_a_row_that_a_correction_has_removed()
+    {
+        var load = Tills("1,1", "1,2");
+        await SetClosedAsync(true);
+        await _rig.RunAsync(load);
+        await SetClosedAsync(false);
+        await _rig.RunAsync(Correct(static text => Without(text, "1,1,")));
+
+        var again = await _rig.RunAsync(load);
+
+        Assert.Equal((ExitCode.Failure, "2 rows: 0 loaded, 1 loaded earlier, 1 waiting."), SummaryOf(again));
+        Assert.Equal(_rig.PathOf("table.rejected-2.csv"), (string?)again.Json["rejectedFile"]);
+        Assert.Equal([2], await _rig.AmountsOf(1));
+    }
+
+    [Theory]
+    [InlineData(true, "is out of order, or there twice")]
+    [InlineData(false, "names no row of the load")]
+    public async Task A_copied_or_added_row_in_a_corrected_file_is_refused(bool isCopy, string problem)
+    {
+        await _rig.RunAsync(Tills("1,-1"));
+        var corrected = Correct(text => text + (isCopy ? text.Split('\n')[1] : "1,1,,"));
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(corrected));
+
+        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task After_a_crash_a_row_runs_once_whether_or_not_its_call_has_arrived(bool hasArrived)
+    {
+        var load = Tills("1,1", "1,2", "1,3");
+        await CrashAsync(load, atCall: 2, hasArrived);
+
+        var resumed = await _rig.RunAsync(load);
+
+        Assert.Equal(hasArrived ? 1 : 2, (long)resumed.Json["loaded"]!);
+        Assert.Equal([1, 2, 3], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task A_failure_that_a_crash_has_hidden_is_tried_again_with_a_new_id()
+    {
+        var load = Tills("1,1");
+        await SetClosedAsync(true);
+        await CrashAsync(load, atCall: 1, hasArrived: true);
+        await SetClosedAsync(false);
+
+        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(await _rig.RunAsync(load)));
+    }
+
+    [Theory]
+    [InlineData(24)]
+    [InlineData(-1)]
+    public async Task A_row_in_doubt_whose_id_may_have_expired_is_sent_only_on_request(int hours)
+    {
+        var load = Tills("1,1", "1,2", "1,3");
+        await CrashAsync(load, atCall: 2, hasArrived: false);
+        _rig.Tester.Time += TimeSpan.FromHours(hours);
+
+        var late = await _rig.RunAsync(load);
+        var listed = await _rig.RunAsync(Correct(static text => text));
+
+        Assert.Equal(
+            (ExitCode.NoQuorum, "3 rows: 0 loaded, 1 loaded earlier, 1 waiting, 1 in doubt."),
+            SummaryOf(late)
+        );
+        Assert.Contains("Line 3, key 1: In doubt", late.Text, StringComparison.Ordinal);
+        Assert.Equal((ExitCode.NoQuorum, "2 rows: 0 loaded, 1 waiting, 1 in doubt."), SummaryOf(listed));
+        await Assert.ThrowsAsync<UsageException>(() => _rig.RunAsync(load with { ResendsInDoubt = true }));
+        Assert.Equal([1], await _rig.AmountsOf(1));
+
+        await _rig.RunAsync(Correct(static text => text) with { ResendsInDoubt = true });
+
+        Assert.Equal([1, 2, 3], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task An_answer_that_is_lost_is_asked_for_again_but_not_after_the_machine_has_slept()
+    {
+        var calls = 0;
+        _rig.OnCall = async (_, run) =>
+        {
+            var answer = await run();
+            if (++calls == 3)
+                _rig.Tester.Time += TimeSpan.FromDays(2);
+            return calls is 1 or 3 ? throw new PbftTimeoutException("Lost.", mayHaveExecuted: true) : answer;
+        };
+
+        var output = await _rig.RunAsync(Tills("1,1", "1,2"));
+
+        Assert.Equal((ExitCode.NoQuorum, "2 rows: 1 loaded, 1 in doubt."), SummaryOf(output));
+        Assert.Equal(3, calls);
+        Assert.Equal([1, 2], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task A_stopped_load_waits_for_its_answers_and_leaves_no_row_in_doubt()
+    {
+        var load = Tills("1,1", "1,2", "1,3");
+        _rig.OnCall = async (_, run) =>
+        {
+            await _rig.Stop.CancelAsync();
+            return await run();
+        };
+
+        var stopped = await _rig.RunAsync(load);
+        _rig.Stop.Dispose();
+        (_rig.Stop, _rig.OnCall) = (new(), static (_, run) => run());
+        _rig.Tester.Time += TimeSpan.FromDays(9);
+
+        Assert.Equal("stopped", (string?)stopped.Json["error"]!["code"]);
+        Assert.Equal((ExitCode.Done, "3 rows: 2 loaded, 1 loaded earlier."), SummaryOf(await _rig.RunAsync(load)));
+    }
+
+    [Fact]
+    public async Task Rows_that_a_full_state_has_refused_are_not_in_doubt_later()
+    {
+        var load = Tills("1,1", "2,2");
+        _rig.Tester.IsStateFull = true;
+
+        var refused = await _rig.RunAsync(load);
+        _rig.Tester.IsStateFull = false;
+        _rig.Tester.Time += TimeSpan.FromDays(9);
+
+        Assert.Equal((ExitCode.Failure, "2 rows: 0 loaded, 2 rejected."), SummaryOf(refused));
+        Assert.Equal((ExitCode.Done, "2 rows: 2 loaded."), SummaryOf(await _rig.RunAsync(load)));
+    }
+
+    [Fact]
+    [Trait("Category", "Long")]
+    public async Task A_failed_key_holds_up_its_rows_however_far_they_are_apart()
+    {
+        var between = Enumerable
+            .Range(2, 2 * TableLoader.MaxCalls)
+            .Select(static till => $"{till},{(till % 2 == 0 ? 1 : -1)}");
+
+        var output = await _rig.RunAsync(Tills(["1,-1", .. between, "1,1", "2,2", "3,3"]));
+
+        Assert.Equal((ExitCode.Failure, "2,052 rows: 1,025 loaded, 1,025 rejected, 2 waiting."), SummaryOf(output));
+    }
+
+    [Theory]
+    [InlineData("file", "has changed")]
+    [InlineData("key", "with the key")]
+    [InlineData("cluster", "into the cluster")]
+    [InlineData("options", "other options")]
+    public async Task A_load_continues_only_with_what_it_began(string change, string problem)
+    {
+        var load = Tills("1,1", "1,2");
+        await CrashAsync(load, atCall: 2, hasArrived: false);
+        if (change is "file")
+            Tills("1,2");
+        if (change is "key")
+            _rig.Tester.SignInAs("other");
+        if (change is "options")
+            load = load with { Format = load.Format with { HasDecimalComma = true } };
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() =>
+            _rig.RunAsync(load, change is "cluster" ? new(7) : default)
+        );
+
+        Assert.Contains(problem, refusal.Message, StringComparison.Ordinal);
+        Assert.Contains("1 are loaded and 1 in doubt", refusal.Message, StringComparison.Ordinal);
+        Assert.Equal([1], await _rig.AmountsOf(1));
+    }
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(4096 + 16, false)]
+    [InlineData(4096 + 16, true)]
+    public async Task A_damaged_progress_file_runs_no_row_again(int length, bool isZeroed)
+    {
+        var load = Tills("1,1");
+        await _rig.RunAsync(load);
+        await using (var file = File.OpenWrite(load.File + LoadProgress.Extension))
+        {
+            file.SetLength(length);
+            file.SetLength(isZeroed ? length + 16 : length);
+        }
+
+        await Assert.ThrowsAsync<InvalidDataException>(() => _rig.RunAsync(load));
+
+        Assert.Equal([1], await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task A_running_load_excludes_a_second_run_and_ignores_a_change_of_its_file()
+    {
+        var load = Tills("1,1", "1,2");
+        _rig.OnCall = async (_, run) =>
+        {
+            await Assert.ThrowsAsync<IOException>(() => _rig.RunAsync(load));
+            Tills("1,9");
+            return await run();
+        };
+
+        await _rig.RunAsync(load);
+
+        Assert.Equal([1, 2], await _rig.AmountsOf(1));
+    }
+
+    public void Dispose() => _rig.Dispose();
+
+    private static (int ExitCode, string Line) SummaryOf(CommandOutput output) =>
+        (output.ExitCode, output.Text.Split('\n')[0]);
+
+    private static string Without(string text, string start) =>
+        string.Join('\n', text.Split('\n').Where(line => !line.StartsWith(start, StringComparison.Ordinal)));
+
+    private TableLoad Tills(params string[] rows) =>
+        TableRig.OfTills(_rig.Write($"till,amount\n{string.Join('\n', rows)}\n"));
+
+    private Task SetClosedAsync(bool isClosed) => _rig.Tester.GetGrain<ITill>(1).SetClosed(isClosed);
+
+    /// <summary>Saves an edited copy of the rejected rows under another name.</summary>
+    private TableLoad Correct(Func<string, string> edit) =>
+        TableRig.OfTills(_rig.Write(edit(File.ReadAllText(Rejected)), "corrected.csv")) with
+        {
+            Format = new("till") { RemovesApostrophes = true },
+        };
+
+    /// <summary>Ends a run with an exception that the loader does not expect, so that it records no answer.</summary>
+    private async Task CrashAsync(TableLoad load, int atCall, bool hasArrived)
+    {
+        var calls = 0;
+        _rig.OnCall = async (_, run) =>
+        {
+            var answer = ++calls < atCall || hasArrived ? await run() : default;
+            return calls < atCall ? answer! : throw new InsufficientExecutionStackException();
+        };
+        await Assert.ThrowsAsync<InsufficientExecutionStackException>(() => _rig.RunAsync(load));
+        _rig.OnCall = static (_, run) => run();
+    }
+}

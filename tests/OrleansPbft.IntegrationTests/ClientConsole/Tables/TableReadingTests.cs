@@ -1,0 +1,185 @@
+using System.Globalization;
+using System.Text;
+using OrleansPbft.ClientConsole.Tables;
+using OrleansPbft.Simulator.Grains;
+
+namespace OrleansPbft.ClientConsole.Tests.Tables;
+
+public sealed class TableReadingTests : IDisposable
+{
+    private const string Header = "key,owner,price,validUntil";
+
+    private readonly TableRig _rig = new();
+
+    [Theory]
+    [InlineData($"{Header}\na,Zoë,1234.5,2026-12-31\n")]
+    [InlineData($"\uFEFF{Header}\r\n\"a\",\"Zoë\",\"1,234.5\",\"12/31/2026\"\r\n")]
+    [InlineData("sep=;\r\nValid Until;PRICE;Owner;Key\r\n31.12.2026;1.234,5;Zoë;a")]
+    [InlineData("Deeds, as of \"today\n\nkey\towner\tprice\tvalid_until\n\t\t\t\na\tZoë\t1 234,5\t31 Dec 2026\n\n")]
+    [InlineData($"Key,,,,\r{Header},\ra,Zoë,+1234.5,2026-12-31 00:00:00,\r,,,,\r")]
+    [InlineData("key, owner, price, validUntil\na, Zoë, 1234.5, 2026/12/31\n")]
+    public async Task Each_way_of_saving_a_table_gives_the_same_call(string text)
+    {
+        await _rig.RunAsync(TableRig.OfDeeds(_rig.Write(text)));
+
+        Assert.Equal(new DeedTerms("Zoë", 1234.5m, new(2026, 12, 31)), await ReadAsync());
+    }
+
+    [Theory]
+    [InlineData("price", "\"1,500\"", "may mean 1500 or 1.500. Give --decimal")]
+    [InlineData("price", "1.23457E+11", "may have lost digits")]
+    [InlineData("price", "0.12345678901234567890123456789012", "too precise")]
+    [InlineData("price", "12 €", "is not a number")]
+    [InlineData("price", "", "needs a value")]
+    [InlineData("units", "1.000", "Give --decimal")]
+    [InlineData("units", "1.5", "not a whole number")]
+    [InlineData("units", "9223372036854775808", "too large")]
+    [InlineData("validUntil", "03/04/2026", "may mean 2026-04-03 or 2026-03-04. Give --date-format")]
+    [InlineData("validUntil", "3/4/26", "--date-format")]
+    [InlineData("validUntil", "46000", "is not a date")]
+    [InlineData("validUntil", "2026-03-04 12:00", "has a time")]
+    [InlineData("signed", "2026-03-04 12:00", "--time-zone")]
+    [InlineData("seen", "2026-03-04T12:00:00.12345678Z", "more decimals")]
+    [InlineData("term", "30", "not a duration")]
+    [InlineData("kind", "Coal", "none of Wind, SolarPower")]
+    [InlineData("kind", "1", "none of")]
+    [InlineData("isGreen", "maybe", "neither true nor false")]
+    [InlineData("earlier", "a;b", "is not JSON")]
+    [InlineData("note", "NULL", "--null")]
+    [InlineData("note", "'=1", "--apostrophes")]
+    [InlineData("key", "", "is no key")]
+    [InlineData("key", "a ", "a space")]
+    public async Task A_faulty_or_ambiguous_cell_is_named_and_nothing_is_sent(string column, string cell, string advice)
+    {
+        var path = WriteCell(column, cell);
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(TableRig.OfDeeds(path)));
+
+        Assert.StartsWith($"Line 2, column {column}: ", Assert.Single(refusal.Lines), StringComparison.Ordinal);
+        Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
+        Assert.False(File.Exists(path + LoadProgress.Extension));
+    }
+
+    [Theory]
+    [InlineData("till,amount\n1,1\n\n1,2,3\n", "Line 4 has 3 cells")]
+    [InlineData("till,amount,note\n1,1,\"a\nb\"\n1,2\n", "Line 4 has 2 cells")]
+    [InlineData("A title\ntill,amount\n1,1\n1,\"2\n", "Line 4 of")]
+    [InlineData("till,amount\n1,1\ntill,amount\n", "Line 3 repeats the header")]
+    [InlineData("till,amount,\n1,1,x\n", "Line 2, column 3: 'x' is in a column without a name")]
+    [InlineData("till,amount\n1,1\nx,1\n", "Line 3, column till: 'x' is not a whole number")]
+    [InlineData("till,amuont\n1,1\n", "Did you mean 'amount'?")]
+    [InlineData("till,note\n1,1\n", "The column 'amount' is missing")]
+    [InlineData("till,amount,Amount\n1,1,2\n", "'Amount' is there twice")]
+    [InlineData("id,amount\n1,1\n", "--key-column")]
+    [InlineData("", "has no header")]
+    [InlineData("till,amount,note\n1,1,\0\n", "is not UTF-8")]
+    [InlineData("PK\x03\x04", "is a workbook")]
+    public async Task A_malformed_table_is_refused_before_its_first_row_runs(string text, string problem)
+    {
+        var failure = await Record.ExceptionAsync(() => _rig.RunAsync(TableRig.OfTills(_rig.Write(text))));
+
+        Assert.Contains(problem, Failures.Describe(failure!)!.Text, StringComparison.Ordinal);
+        Assert.Empty(await _rig.AmountsOf(1));
+    }
+
+    [Fact]
+    public async Task Options_settle_the_ambiguous_cells()
+    {
+        var path = _rig.Write(
+            $"{Header},units,signed,seen,note,remark\na,'t Hooft,\"1,500\",3/4/26,1.000,3/4/26 1:30 PM,2026-01-01 00:30+01,NULL,x"
+        );
+        TableFormat format = new("key")
+        {
+            HasDecimalComma = true,
+            DateFormat = "d/M/yy",
+            TimeZone = TimeZoneInfo.CreateCustomTimeZone("East", TimeSpan.FromHours(5.5), null, null),
+            RemovesApostrophes = false,
+            NullWord = "NULL",
+            IgnoredColumns = ["Remark"],
+        };
+
+        await _rig.RunAsync(TableRig.OfDeeds(path) with { Format = format });
+
+        var terms = (await ReadAsync())!;
+        Assert.Equal(
+            ("'t Hooft", 1.5m, new DateOnly(2026, 4, 3), 1000L, null),
+            (terms.Owner, terms.Price, terms.ValidUntil, terms.Units, terms.Note)
+        );
+        Assert.Equal("2026-04-03T13:30:00.0000000+05:30", terms.Signed?.ToString("O", CultureInfo.InvariantCulture));
+        Assert.Equal("2025-12-31T23:30:00.0000000Z", terms.Seen?.ToString("O", CultureInfo.InvariantCulture));
+    }
+
+    [Theory]
+    [InlineData($"{Header}\na,x,1.500,2026-01-01\nb,x,\"2,5\",2026-01-01")]
+    [InlineData($"{Header}\nb,x,\"2,5\",2026-01-01\na,x,1.500,2026-01-01")]
+    [InlineData("key;owner;price;validUntil\na;x;1.500;2026-01-01")]
+    public async Task A_point_before_three_digits_is_ambiguous_where_decimal_commas_are_likely(string text) =>
+        Assert.Contains(
+            "--decimal",
+            (await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(TableRig.OfDeeds(_rig.Write(text))))).Message,
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public async Task An_empty_cell_is_null_or_else_the_default_or_else_empty_text()
+    {
+        await _rig.RunAsync(
+            TableRig.OfDeeds(_rig.Write($"{Header},note,units,place.town,place.floor\na,,1,2026-01-01,,,\"\","))
+        );
+
+        Assert.Equal(new DeedTerms("", 1, new(2026, 1, 1), Note: null, Place: new("", null)), await ReadAsync());
+    }
+
+    [Fact]
+    public async Task A_table_in_UTF_16_loads_and_one_in_Latin_1_is_refused()
+    {
+        var path = _rig.PathOf("table.csv");
+        const string Text = $"{Header}\na,Zoë,1,2026-01-01\n";
+
+        await File.WriteAllTextAsync(path, Text, Encoding.Latin1, TestContext.Current.CancellationToken);
+        await Assert.ThrowsAsync<InvalidDataException>(() => _rig.RunAsync(TableRig.OfDeeds(path)));
+        await File.WriteAllTextAsync(path, Text, Encoding.Unicode, TestContext.Current.CancellationToken);
+        await _rig.RunAsync(TableRig.OfDeeds(path));
+
+        Assert.Equal("Zoë", (await ReadAsync())?.Owner);
+    }
+
+    [Fact]
+    public async Task A_row_that_fits_no_request_is_refused()
+    {
+        var path = WriteCell("note", new('x', 300_000));
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(TableRig.OfDeeds(path)));
+
+        Assert.StartsWith("Line 2 needs a request of about", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_dry_run_sends_nothing_and_leaves_no_file()
+    {
+        var path = WriteCell("note", "x");
+
+        var output = await _rig.RunAsync(TableRig.OfDeeds(path) with { IsDryRun = true });
+
+        Assert.Equal(1, (long)output.Json["rows"]!);
+        Assert.Null(await ReadAsync());
+        Assert.Equal([path], Directory.GetFiles(_rig.PathOf("")));
+    }
+
+    public void Dispose() => _rig.Dispose();
+
+    private Task<DeedTerms?> ReadAsync() => _rig.Tester.GetGrain<IDeed>("a").Read();
+
+    private string WriteCell(string column, string cell)
+    {
+        Dictionary<string, string> row = new()
+        {
+            ["key"] = "a",
+            ["owner"] = "ada",
+            ["price"] = "1",
+            ["validUntil"] = "2026-01-01",
+            [column] = cell,
+        };
+        return _rig.Write($"{string.Join(',', row.Keys)}\n{string.Join(',', row.Values)}\n");
+    }
+}
