@@ -72,6 +72,12 @@ internal static partial class Commands
                 parsed => PageReport.RunAsync(parsed.GetValue(Rounds))
             ),
             Define(
+                "table",
+                "The console's load of 200,000 rows, compared with a client that has 512 callers.",
+                [Rounds],
+                parsed => TableReport.RunAsync(parsed.GetValue(Rounds))
+            ),
+            Define(
                 "projection",
                 "Projections into SQLite and PostgreSQL, compared with the baseline.",
                 [Rounds],

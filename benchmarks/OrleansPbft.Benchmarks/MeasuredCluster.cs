@@ -186,11 +186,12 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
     }
 
     /// <summary>Runs <c>pbft bench</c>, and returns the operations a second.</summary>
-    public async Task<double> BenchAsync(params string[] options)
-    {
-        var report = await RunConsoleAsync(["--config", ClientFolder, "bench", "--json", .. options]);
-        return JsonElement.Parse(report).GetProperty("operationsPerSecond").GetDouble();
-    }
+    public async Task<double> BenchAsync(params string[] options) =>
+        JsonElement.Parse(await RunAsClientAsync(["bench", .. options])).GetProperty("operationsPerSecond").GetDouble();
+
+    /// <summary>Runs a command of the console with the client's key, and returns its JSON.</summary>
+    public Task<string> RunAsClientAsync(params string[] command) =>
+        RunConsoleAsync(["--config", ClientFolder, "--json", .. command]);
 
     /// <summary>
     /// Kills and restarts the last silo. Returns the seconds until that silo is back at its previous sequence number.
