@@ -146,7 +146,14 @@ internal static class SiloRunner
 
         // The silo reads the appsettings.json that was built with it, wherever it is started. The builder would take a
         // file of any length, and replace invalid bytes.
-        StrictConfiguration.Load(Path.Combine(AppContext.BaseDirectory, ConfigFolder.Settings));
+        var environment = new ConfigurationBuilder()
+            .AddEnvironmentVariables("ASPNETCORE_")
+            .AddEnvironmentVariables("DOTNET_")
+            .AddCommandLine(settingArguments)
+            .Build()[HostDefaults.EnvironmentKey]
+            ?? Environments.Production;
+        foreach (var name in (string[])[ConfigFolder.Settings, $"appsettings.{environment}.json"])
+            StrictConfiguration.Load(Path.Combine(AppContext.BaseDirectory, name));
         var builder = WebApplication.CreateBuilder(
             new WebApplicationOptions { Args = settingArguments, ContentRootPath = AppContext.BaseDirectory }
         );

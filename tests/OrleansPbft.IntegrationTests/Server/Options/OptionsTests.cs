@@ -366,6 +366,22 @@ public sealed class OptionsTests
     }
 
     [Fact]
+    public async Task The_settings_of_an_environment_are_refused_if_they_are_not_UTF_8()
+    {
+        using StringWriter output = new(),
+            errors = new();
+        var environment = $"{Guid.NewGuid():N}";
+        var path = Path.Combine(AppContext.BaseDirectory, $"appsettings.{environment}.json");
+        File.WriteAllBytes(path, [.. "{\"Pbft\":{\"Service\":\""u8, 0xFC, .. "\"}}"u8]);
+
+        var exitCode = await SiloRunner.RunAsync([$"--Environment={environment}"], configure: null, output, errors);
+        File.Delete(path);
+
+        Assert.Equal(Client.SiloExitCode.BadConfiguration, exitCode);
+        Assert.Contains($"{path} is not UTF-8.", $"{errors}", StringComparison.Ordinal);
+    }
+
+    [Fact]
     public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_59()
     {
         var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
