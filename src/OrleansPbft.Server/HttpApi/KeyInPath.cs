@@ -10,7 +10,8 @@ namespace OrleansPbft.Server;
 /// </remarks>
 internal static class KeyInPath
 {
-    private const string Prefix = "/v1/kv/";
+    public const string Prefix = "/v1/kv/";
+    public const string SlashRule = "Write a slash in a key as %2F.";
 
     /// <summary>Reads the key.</summary>
     /// <param name="routed">
@@ -35,7 +36,10 @@ internal static class KeyInPath
             throw new BadHttpRequestException(
                 "The path has a segment '.' or '..'. For a key of that name use the console or KeyValueClient."
             );
-        return PercentEncoding.Decode(target[(start + Prefix.Length)..].Split('/', '?', '#')[0])
+        var segments = target[(start + Prefix.Length)..].Split('?', '#')[0].Split('/');
+        if (segments is [_, ""]) // routing ignores a last slash, so "users/" would be the key "users"
+            throw new BadHttpRequestException($"The path ends with a slash. {SlashRule}");
+        return PercentEncoding.Decode(segments[0])
             ?? throw new BadHttpRequestException($"The key {PercentEncoding.Rule}");
     }
 

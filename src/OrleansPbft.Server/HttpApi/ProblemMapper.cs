@@ -137,8 +137,7 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
         {
             StatusCodes.Status404NotFound => (
                 "not-found",
-                (IGrainsModule.Deployed is null ? "This silo has no replicated grains, and none of their paths. " : "")
-                    + $"There is nothing at this path. {HttpApi.OpenApiPath} lists all paths."
+                $"There is nothing at this path. {HintFor($"{context.HttpContext.Request.Path}")}{HttpApi.OpenApiPath} lists all paths."
             ),
             StatusCodes.Status405MethodNotAllowed => (
                 "malformed",
@@ -167,6 +166,11 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
             problem.Extensions[ordered.Receipt is null ? "receiptProblem" : "receipt"] = text;
     }
 
+    private static string HintFor(string path) =>
+        path.StartsWith(KeyInPath.Prefix, StringComparison.OrdinalIgnoreCase) ? $"{KeyInPath.SlashRule} "
+        : IGrainsModule.Deployed is null ? "This silo has no replicated grains, and none of their paths. "
+        : "";
+
     /// <summary>The error for a body or an operation that is too large.</summary>
     public const string TooLarge = "The request is larger than this cluster's MaxRequestBytes allows.";
 
@@ -174,6 +178,8 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
     // also names .NET types, which mean nothing to the caller.
     private static string DescribeMalformed(BadHttpRequestException malformed)
     {
+        if (malformed.Message.StartsWith("Implicit body inferred", StringComparison.Ordinal))
+            return "This path needs a JSON object as its body.";
         if (malformed.InnerException is not JsonException json)
             return malformed.Message;
         if (json.Message.StartsWith("The maximum configured depth", StringComparison.Ordinal))

@@ -166,10 +166,17 @@ internal static class NoteEncoding
     private const int MaxLines = 256; // a receipt has at most 64 hashes and 100 signatures
 
     /// <summary>Splits a text into lines. Shells, mail and Git may have changed the line endings.</summary>
-    public static string[] SplitLines(string text) =>
-        text.AsSpan().TrimEnd("\r\n").Count('\n') >= MaxLines
-            ? throw new InvalidDataException($"It has more than {MaxLines} lines.")
-            : text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
+    public static string[] SplitLines(string text)
+    {
+        if (text.AsSpan().TrimEnd("\r\n").Count('\n') >= MaxLines)
+            throw new InvalidDataException($"It has more than {MaxLines} lines.");
+        var lines = text.Replace("\r\n", "\n", StringComparison.Ordinal).TrimEnd('\n').Split('\n');
+        return Array.FindIndex(lines, static line => line.Contains('\r') || line != line.Trim()) is >= 0 and var changed
+            ? throw new InvalidDataException(
+                $"Line {changed + 1} begins or ends with white space, or ends with CR alone. Use the file as it was saved."
+            )
+            : lines;
+    }
 
     public static long ReadNumber(string text, string field) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)

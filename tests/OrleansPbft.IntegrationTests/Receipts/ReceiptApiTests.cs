@@ -46,6 +46,32 @@ public sealed class ReceiptApiTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         Assert.Equal("put \"later\" = \"ü\"", (await silo.VerifyAsync(text)).Entry.Call!.OperationText);
     }
 
+    [Theory]
+    [InlineData("\r", 1)]
+    [InlineData(" \n", 1)]
+    [InlineData("\n  ", 2)]
+    public async Task A_receipt_with_added_white_space_is_refused_for_that(string lineEnd, int line)
+    {
+        var (_, answer) = await SendAsync(silo, "GET /v1/kv/none?receipt=true", null);
+        var text = answer.GetProperty("receipt").GetString()!.ReplaceLineEndings(lineEnd);
+
+        var refusal = Assert.Throws<InvalidDataException>(() => Receipt.Parse(text));
+
+        Assert.StartsWith($"Line {line} begins or ends with white space", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("DELETE /v1/kv/users/", null, 400, "The path ends with a slash. Write a slash in a key as %2F.")]
+    [InlineData("GET /v1/kv/users/ada", null, 404, "There is nothing at this path. Write a slash in a key as %2F.")]
+    [InlineData("PUT /v1/kv/users", "null", 400, "This path needs a JSON object as its body.")]
+    public async Task A_faulty_request_is_told_its_own_fault(string line, string? json, int status, string detail)
+    {
+        var (actual, problem) = await SendAsync(silo, line, json);
+
+        Assert.Equal(status, actual);
+        Assert.StartsWith(detail, problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task The_operator_gets_a_call_that_is_withheld_from_clients()
     {

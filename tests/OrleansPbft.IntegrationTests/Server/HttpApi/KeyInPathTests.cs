@@ -18,6 +18,8 @@ public sealed class KeyInPathTests
     [InlineData("a%4/1", "two hexadecimal digits")]
     [InlineData("%%41", "two hexadecimal digits")]
     [InlineData("%u0041", "two hexadecimal digits")]
+    [InlineData("users/", "as %2F")]
+    [InlineData("users/?ifVersion=1", "as %2F")]
     [InlineData("%FF", "not UTF-8")]
     [InlineData("%ED%A0%80", "not UTF-8")]
     public void A_malformed_key_is_refused(string encoded, string reason)
