@@ -61,7 +61,7 @@ public sealed class BuiltInErrorTests
     {
         const string Sentence = "The key has 1500 bytes; the limit is 1024.";
         var operation = KeyValueOperation.Get(new string('k', 1500));
-        var runner = new OperationRunner(new() { Cluster = new(4) }, [new KeyValueStore()], static (_, _) => { });
+        var runner = new OperationRunner(new() { Cluster = new(4) }, [new KeyValueStore()], static (_, _, _) => { });
 
         runner.Begin(operations: 1);
         runner.Run(operation, new(new(1), new(1), new(1), 0, 0), isRead: false);
