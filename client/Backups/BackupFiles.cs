@@ -7,14 +7,15 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.ClientConsole.Backups;
 
 /// <summary>Summarizes a verified backup file, which holds the replicated state at one checkpoint.</summary>
-/// <param name="Cluster">The cluster file, with all epochs up to that of the saved state.</param>
+/// <param name="Cluster">The cluster file, with all epochs up to that of the saved state; null for a local cluster.</param>
 /// <param name="Signers">
 /// The members that signed the checkpoint. Empty for the first state of an epoch, which <paramref name="Cluster"/>
 /// already certifies.
 /// </param>
 /// <param name="Entries">How many key-value entries the replicated services have stored.</param>
 internal sealed record BackupSummary(
-    ClusterFile Cluster,
+    ClusterId ClusterId,
+    ClusterFile? Cluster,
     CheckpointId Id,
     DateTimeOffset Time,
     string[] Signers,
@@ -51,7 +52,7 @@ internal static class BackupFiles
         try
         {
             while (await Task.WhenAny(download, Task.Delay(ProbeInterval, io.Time, abandoned.Token)) != download)
-                await SiloHttp.AskAsync(HttpMethod.Get, silo, MembersDocument.Path, json: null, cancelled);
+                await SiloHttp.GetPublicAsync(silo, ClusterInfo.Path, TextKind.Cluster.MaxBytes, cancelled);
             return await download;
         }
         finally
@@ -68,13 +69,16 @@ internal static class BackupFiles
 
     /// <summary>Writes a line of JSON for each entry of the services, and verifies them on the way.</summary>
     /// <inheritdoc cref="Verify"/>
-    public static BackupSummary Export(string path, FileStream output, ConsoleIo io)
+    public static (BackupSummary Summary, ExportReport Report) Export(string path, FileStream output, ConsoleIo io)
     {
         using var spool = PrivateFiles.Create($"{output.Name}.{Guid.NewGuid():N}", FileOptions.DeleteOnClose);
-        using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder);
+        var report = new ExportReport();
+        using var lines = new ExportWriter(output, spool, ConsoleJson.OneLine.Encoder) { OnLine = report.Add };
         var summary = Read(path, io, lines.Write);
         lines.Complete();
-        return summary;
+        if (report.HasGrains && summary.Cluster?.Current.Access != AccessMode.Listed)
+            lines.Write(ExportedEntry.AllClients.Service, ExportedEntry.AllClients.Entry);
+        return (summary, report);
     }
 
     private static async Task<long?> DownloadAsync(
@@ -151,7 +155,8 @@ internal static class BackupFiles
             }
 
             return new(
-                backup.Cluster,
+                backup.ClusterId,
+                backup.IsLocal ? null : backup.Cluster,
                 backup.Id,
                 backup.State.Header.Timestamp.ToDateTimeOffset(),
                 backup.Signers,

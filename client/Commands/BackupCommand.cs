@@ -51,13 +51,20 @@ internal static class BackupCommand
         {
             var (file, trusted) = (parse.GetRequiredValue(backup), parse.GetValue(cluster));
             var known = trusted is null ? null : await ClusterInfo.LoadAsync(trusted.FullName, cancelled);
-            if (known is { History: null })
-                throw new InvalidDataException($"{trusted} describes a local cluster, which makes no backups.");
             var summary = BackupFiles.Verify(file.FullName, context.Io);
             var output = Describe(summary, file);
-            if (known?.History is not { } history)
+            if (summary.Cluster is null)
+                output = output.WithLine(
+                    "One process has made all these signatures. They show that the file is intact, and not that independent members agree."
+                );
+            if (known is null)
                 return output.WithLine("The backup is valid. Compare the cluster's id with yours, or give --cluster.");
-            history.Newest(summary.Cluster); // throws if the configurations conflict
+            if (known.Id != summary.ClusterId)
+                throw new InvalidDataException(
+                    $"One file is of the cluster {known.Id}, and the other of {summary.ClusterId}."
+                );
+            if (summary.Cluster is { } epochs)
+                known.History?.Newest(epochs); // throws if the configurations conflict
             return output.WithLine($"The backup is valid, and belongs to the cluster in {trusted}.");
         });
     }
@@ -76,12 +83,16 @@ internal static class BackupCommand
             )
                 return written;
             var file = parse.GetValue(output) ?? throw new UsageException("Name the new file with --out.");
-            var summary = await WriteNewAsync(file, async path =>
+            var (summary, report) = await WriteNewAsync(file, async path =>
             {
                 await using var lines = PrivateFiles.Create(path);
                 return BackupFiles.Export(parse.GetRequiredValue(backup).FullName, lines, context.Io);
             });
-            return Describe(summary, file);
+            return report
+                .Describe()
+                .Aggregate(Describe(summary, file, new { report.WaitingWork }), static (all, line) =>
+                    all.WithLine(line)
+                );
         });
     }
 
@@ -112,7 +123,7 @@ internal static class BackupCommand
 
     internal static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
     {
-        var (cluster, epoch) = (summary.Cluster.Id, summary.Cluster.Current.Epoch);
+        var (cluster, epoch) = (summary.ClusterId, summary.Cluster?.Current.Epoch ?? 0);
         var proof = summary.Signers is []
             ? "with which that epoch began"
             : $"signed by {string.Join(", ", summary.Signers)}";
@@ -128,7 +139,7 @@ internal static class BackupCommand
         };
         return CommandOutput.Done(
             [
-                $"{file}: {summary.Entries} entries of the cluster {cluster}",
+                $"{file}: {summary.Entries} entries of the {(summary.Cluster is null ? "local " : "")}cluster {cluster}",
                 $"  the state at {summary.Id.Sequence} in epoch {epoch}, {summary.Time:u}, {proof}",
             ],
             [json, .. more]

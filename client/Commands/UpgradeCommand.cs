@@ -59,7 +59,11 @@ internal static class UpgradeCommand
             if (!parse.Has(backup))
                 await BackupFiles.FetchAsync(member.SiloOf(parse), path, allowsStale: false, context.Io, cancelled);
             var data = BackupFiles.Verify(path, context.Io);
-            var current = ClusterFile.LoadOwn(Path.Combine(folder, ConfigFolder.Cluster)).Newest(data.Cluster).Current;
+            var epochs = data.Cluster
+                ?? throw new InvalidDataException(
+                    "The backup is that of a local cluster, which checks a new build when it starts."
+                );
+            var current = ClusterFile.LoadOwn(Path.Combine(folder, ConfigFolder.Cluster)).Newest(epochs).Current;
             var task = new OfflineTask(new(path, [], [], null), IsRecovery: false);
             var result = await silo.RunAsync(parse.GetRequiredValue(build), task, context.Io, cancelled);
             var (program, removals) = (result.Program, result.Removals ?? []);

@@ -89,6 +89,12 @@ internal enum InputKind : byte
     Outcomes,
 
     NullRequest,
+
+    /// <summary>
+    /// The host needs a checkpoint that covers <see cref="Input.Covered"/>, for a backup file. Only a local cluster's
+    /// host asks in this way, because it can ask every replica, and has no configuration service to order the request.
+    /// </summary>
+    CheckpointRequested,
 }
 
 /// <summary>
@@ -131,6 +137,9 @@ internal readonly struct Input
 
     /// <summary>The sequence number of the saved state. Valid only for <see cref="InputKind.StateSaved"/>.</summary>
     public SequenceNumber Saved => new(_number);
+
+    /// <summary>Valid only for <see cref="InputKind.CheckpointRequested"/>.</summary>
+    public SequenceNumber Covered => new(_number);
 
     /// <summary>The wall-clock time; valid only for <see cref="InputKind.WallClock"/>.</summary>
     public Instant WallTime => new(_number);
@@ -190,6 +199,9 @@ internal readonly struct Input
 
     /// <summary>The wall clock shows <paramref name="time"/> now.</summary>
     public static Input WallClock(Instant time) => new(InputKind.WallClock, null, time.Microseconds);
+
+    public static Input CheckpointRequested(SequenceNumber covered) =>
+        new(InputKind.CheckpointRequested, null, covered.Value);
 
     public static Input ResignFor(SuspicionCause cause) => new(InputKind.Resign, null, (long)cause);
 

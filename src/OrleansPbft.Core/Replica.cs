@@ -418,6 +418,9 @@ internal sealed class Replica : IReplicaState
             case InputKind.Resign:
                 _pacemaker.Resign(input.Cause);
                 break;
+            case InputKind.CheckpointRequested:
+                _leader.OnCheckpointRequested(input.Covered);
+                break;
             case InputKind.LeaderReplaced:
                 _leader.OnLeaderReplaced();
                 _requests.EnqueueUnproposed(); // hands the new leader every waiting request that is not proposed yet

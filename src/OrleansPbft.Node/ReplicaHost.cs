@@ -157,6 +157,9 @@ internal sealed class ReplicaHost : IDisposable
     /// <summary>Makes the replica ask for a view change, if it is the primary.</summary>
     public void Resign() => Loop.Post(Input.Resign);
 
+    /// <inheritdoc cref="InputKind.CheckpointRequested"/>
+    public void RequestCheckpoint(SequenceNumber covered) => Loop.Post(Input.CheckpointRequested(covered));
+
     /// <summary>Tells the replica that the process of a peer is gone.</summary>
     public void OnGone(ReplicaId peer)
     {

@@ -20,6 +20,9 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
     private readonly ArrayBufferWriter<byte> _furtherParts = new();
     private string? _joined; // the key of the further parts
 
+    /// <summary>Is called with each line that is written.</summary>
+    public Action<ExportedEntry>? OnLine { get; init; }
+
     /// <summary>
     /// Takes the next row. The rows of each table must come together, and in the order of their keys.
     /// </summary>
@@ -83,7 +86,9 @@ internal sealed class ExportWriter(Stream output, Stream spool, JavaScriptEncode
 
     private void WriteLine(string service, Row row)
     {
-        new ExportedEntry(service, row).WriteTo(_json);
+        var line = new ExportedEntry(service, row);
+        OnLine?.Invoke(line);
+        line.WriteTo(_json);
         _json.Flush();
         _json.Reset();
         output.WriteByte((byte)'\n');

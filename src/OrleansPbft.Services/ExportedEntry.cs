@@ -14,6 +14,9 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
     /// <summary>The table whose values are in the <see cref="StoredForm"/>, and in an export are JSON.</summary>
     public const string GrainsTable = "ReplicatedGrains/5";
 
+    /// <summary>Begins the keys of the grains' failed work, which the console reports because an import refuses it.</summary>
+    public const string FailedWorkPrefix = "~failed/";
+
     // A line has exactly one property of each group.
     private static readonly string[][] Groups =
     [
@@ -22,6 +25,9 @@ internal readonly record struct ExportedEntry(string Service, Row Entry)
         ["json", "value", "valueBase64"],
     ];
     private static readonly string[] Names = [.. Groups.SelectMany(static group => group), "version"];
+
+    /// <summary>Takes the place of the list of clients, in the export of a cluster that has served every key.</summary>
+    public static ExportedEntry AllClients { get; } = new($"{IClientList.ServiceName}/1", new("*"u8, 1, "true"u8));
 
     /// <exception cref="InvalidDataException">The line is malformed, or the row is too large.</exception>
     public static ExportedEntry Parse(string line)

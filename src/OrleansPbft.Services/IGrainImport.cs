@@ -12,6 +12,9 @@ internal interface IGrainImport
     /// <summary>How many events and call ids were not imported.</summary>
     long LeftOut { get; }
 
+    /// <summary>The keys that have a name or a subscription, except those of relayed users. Each has its name, if any.</summary>
+    Dictionary<ClientId, string?> Keys { get; }
+
     HashSet<(string Domain, string Role)> UnapprovedRoles { get; }
 
     /// <summary>True to leave out the lines of grain types that the classes lack.</summary>

@@ -30,6 +30,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     private View? _divergedIn;
     private View? _resignsIn;
     private SequenceNumber _lastDrafted; // in this view
+    private SequenceNumber _requestedByHost; // a checkpoint
     private Instant _draftedAt;
     private LeaderUpdate? _sent;
     private Draft? _draft; // the last draft that was accepted from any leader, with its outcome once that is endorsed
@@ -65,6 +66,12 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
     }
 
     public void OnResigning() => (_resignsIn, _sent) = (Replica.View, null);
+
+    public void OnCheckpointRequested(SequenceNumber covered) =>
+        (_requestedByHost, _sent) = (
+            SequenceNumber.Max(_requestedByHost, covered.RoundUp(Options.CheckpointInterval)),
+            null
+        );
 
     public void OnStateDiverged() => _divergedIn = Replica.View;
 
@@ -163,7 +170,7 @@ internal sealed class LeaderUpdater(ReplicaContext context, ReplicatedState stat
             Deferred = _deferred,
             Services = state.Endorsed,
             Draft = leads ? OpenDraft : null,
-            RequestedCheckpoint = state.RequestedCheckpoint,
+            RequestedCheckpoint = SequenceNumber.Max(state.RequestedCheckpoint, _requestedByHost),
             HighestPrepared = Replica.HighestPrepared,
             NullRequested = Replica.NullRequested,
             DefersUntil = state.DefersUntil,

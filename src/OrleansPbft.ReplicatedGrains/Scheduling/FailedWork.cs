@@ -33,7 +33,7 @@ internal sealed record StreamGap(EventPosition Id, long Missed, DateTimeOffset S
 /// <summary>Stores all <see cref="FailedWork"/>, in the order in which it was sent.</summary>
 internal sealed class FailedWorkStore(ServiceState state)
 {
-    public const string ById = "~failed/";
+    public const string ById = ExportedEntry.FailedWorkPrefix;
 
     private const string ByGrain = "~failed-of/";
     private const string CountKey = "~failed-count";

@@ -60,6 +60,9 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
     /// <summary>How many named clients were imported.</summary>
     public long Clients { get; private set; }
 
+    /// <inheritdoc/>
+    public Dictionary<ClientId, string?> Keys { get; } = [];
+
     /// <summary>The imported roles that do not count, because the domain of their holder lacks them.</summary>
     public HashSet<(string Domain, string Role)> UnapprovedRoles { get; } = [];
 
@@ -254,9 +257,10 @@ internal sealed class GrainImport(GrainClasses classes, OrderedStore store, Prot
         switch (kind)
         {
             case { Prefix: ClientDirectory.ById }:
-                UnapprovedRoles.UnionWith(
-                    new ClientDirectory(State, RoleAuthority).Import(Read<ClientInfo>(value), DefaultDomain)
-                );
+                var client = Read<ClientInfo>(value);
+                UnapprovedRoles.UnionWith(new ClientDirectory(State, RoleAuthority).Import(client, DefaultDomain));
+                if (!client.IsRelayed)
+                    Keys[client.Id] = client.Name;
                 Clients++;
                 break;
             case { Prefix: ClientDirectory.Former }:

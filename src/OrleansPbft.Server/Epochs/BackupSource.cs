@@ -24,13 +24,14 @@ internal sealed record BackupDownload(
 /// Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster (ADR
 /// 0050).
 /// </summary>
+/// <param name="folder">The member's folder; null in a local cluster.</param>
 internal sealed class BackupSource(
     CurrentEpoch epochs,
     SiloNodes nodes,
-    ReplicaFolder folder,
     SiloClients clients,
     TimeProvider time,
-    ILogger<BackupSource> log
+    ILogger<BackupSource> log,
+    ReplicaFolder? folder = null
 )
 {
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(50);
@@ -41,8 +42,14 @@ internal sealed class BackupSource(
     /// </summary>
     private TimeSpan StallTimeout => 2.5 * epochs.Cluster.Options.CheckpointRequestPause;
 
+    /// <summary>The silo's replica. Of the replicas of a local cluster, the one with the newest stable checkpoint.</summary>
+    private ReplicaHost? Newest =>
+        nodes.All.MaxBy(static replica =>
+            (replica.Halted is null, replica.Gauges.StableCheckpoint, replica.Gauges.LastExecuted)
+        );
+
     private (long Executed, long Stable) Position =>
-        nodes.Own?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
+        Newest?.Gauges is { } gauges ? (gauges.LastExecuted, gauges.StableCheckpoint) : default;
 
     /// <summary>
     /// Asks the cluster to take a checkpoint now, and then leases the state of this replica's newest stable checkpoint,
@@ -51,22 +58,28 @@ internal sealed class BackupSource(
     /// <returns>The backup; null if this silo has no replica with a stable state.</returns>
     public async Task<BackupDownload?> TakeAsync(CancellationToken cancellationToken)
     {
-        var wanted = await RequestCheckpointAsync(cancellationToken);
-        if (wanted is { } sequence)
-            await ReachCheckpointAsync(sequence, cancellationToken);
+        var wanted = folder is null
+            ? await ReachLocalCheckpointAsync(cancellationToken)
+            : await ReachCheckpointAsync(folder.Member, cancellationToken);
+        var epoch = epochs.Value;
         if (
-            epochs.Value is not { Cluster: var cluster, Replica: { IsDisposed: false } replica }
+            (folder is null ? Newest : epoch.Replica) is not { IsDisposed: false } replica
             || replica.LeaseStableState() is not { State: var state } lease
         )
             return null;
-        var certified = CertifiedState.Of(
-            cluster.Configuration!,
-            lease.Certificate,
-            state.Header,
-            cluster.KeyOf(replica.Id)
-        );
+        var (cluster, key) = (epoch.Cluster, epoch.Cluster.KeyOf(replica.Id));
+        var head = cluster.File is { } file
+            ? new(file.ToContent(), CertifiedState.Of(file.Current, lease.Certificate, state.Header, key))
+            : BackupHead.OfLocalCluster(
+                cluster.Membership,
+                cluster.Options,
+                replica.State.Configuration,
+                lease.Certificate,
+                state.Header,
+                key
+            );
         return new(
-            BackupFile.Encode(cluster.File!, certified, state.ReadAll()),
+            BackupFile.Encode(head, state.ReadAll()),
             replica,
             lease,
             wanted is null ? null : Math.Max(0, wanted.Value.Value - state.Sequence.Value)
@@ -91,7 +104,7 @@ internal sealed class BackupSource(
         }
         catch (DamagedStateException damaged)
         {
-            if (nodes.Own == backup.Replica) // otherwise the read may have failed because the replica was replaced
+            if (nodes.All.Contains(backup.Replica)) // otherwise the read may have failed because the replica was replaced
                 backup.Lease.ReportDamage();
             log.BackupAborted(damaged.Message);
             return false;
@@ -99,11 +112,11 @@ internal sealed class BackupSource(
     }
 
     /// <returns>The sequence number that f + 1 replicas report for the request; null if they do not answer.</returns>
-    private async Task<SequenceNumber?> RequestCheckpointAsync(CancellationToken cancellationToken)
+    private async Task<SequenceNumber?> RequestCheckpointAsync(string member, CancellationToken cancellationToken)
     {
         try
         {
-            return await clients.Configuration.RequestCheckpointAsync(folder.Member, cancellationToken);
+            return await clients.Configuration.RequestCheckpointAsync(member, cancellationToken);
         }
         catch (PbftException failure)
         {
@@ -112,20 +125,38 @@ internal sealed class BackupSource(
         }
     }
 
-    private async Task ReachCheckpointAsync(SequenceNumber wanted, CancellationToken cancellationToken)
+    /// <summary>Asks the replicas of a local cluster directly, because it has no service that orders such a request.</summary>
+    /// <returns>The highest sequence number that any replica has seen, which includes every acknowledged call.</returns>
+    private async Task<SequenceNumber?> ReachLocalCheckpointAsync(CancellationToken cancellationToken)
     {
+        // After a restart, an acknowledged batch may be in flight again. An empty state has no checkpoint before 1.
+        var wanted = nodes
+            .All.Select(static host => host.Inspect(static replica => replica.LastExecuted.Plus(replica.InFlight)))
+            .Aggregate(SequenceNumber.Zero.Next, SequenceNumber.Max);
+        foreach (var replica in nodes.All)
+            replica.RequestCheckpoint(wanted);
+        await WaitUntilStableAsync(wanted, cancellationToken);
+        return wanted;
+    }
+
+    /// <inheritdoc cref="RequestCheckpointAsync"/>
+    private async Task<SequenceNumber?> ReachCheckpointAsync(string member, CancellationToken cancellationToken)
+    {
+        if (await RequestCheckpointAsync(member, cancellationToken) is not { } wanted)
+            return null;
         if (await WaitUntilStableAsync(wanted, cancellationToken) || Position.Executed < wanted.Value)
-            return;
+            return wanted;
 
         // A faulty primary may order the request without advancing to a checkpoint. But it must keep ordering requests,
         // or be replaced. Each repeated request takes a sequence number, so repeat the request until the next regular
         // checkpoint is reached.
         var checkpoint = wanted.RoundUp(epochs.Cluster.Options.CheckpointInterval);
         if (Position.Executed >= checkpoint.Value)
-            return;
+            return wanted;
         for (SequenceNumber? last = wanted; last < checkpoint; )
-            last = await RequestCheckpointAsync(cancellationToken);
+            last = await RequestCheckpointAsync(member, cancellationToken);
         await WaitUntilStableAsync(wanted, cancellationToken);
+        return wanted;
     }
 
     /// <summary>

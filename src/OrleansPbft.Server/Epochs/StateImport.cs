@@ -24,6 +24,7 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     private readonly Dictionary<string, (int Table, OrderedStore Store)> _stores = [];
     private readonly List<ListedEntry> _exportedKeys = [];
     private IGrainImport? _grains;
+    private bool _hasServedAllKeys;
 
     /// <summary>The domain of the names whose lines show none; null to refuse those in a cluster with domains.</summary>
     public string? DefaultDomain { get; set; }
@@ -155,8 +156,16 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     {
         var table = empty.Services.ToList().FindIndex(static service => service is ClientRegister) + 1;
         var list = table > 0 && _grains is not null ? ClientRegister.Open(new(_buffer.Tables[table])) : null;
-        // Without a list, nothing shows which of the named keys were removed. So only the founders can choose some.
-        var lacksList = list is not null && _exportedKeys is [];
+        // A cluster that has served every key revokes one only by removing its name or roles, and the lines show that.
+        if (_hasServedAllKeys && _grains is not null)
+            _exportedKeys.AddRange(
+                _grains.Keys.Select(static key => new ListedEntry(
+                    $"{key.Key}",
+                    key.Value is { } name && Domain.IsRole(name) ? name : $"{key.Key}"
+                ))
+            );
+        // Otherwise, without a list, nothing shows which of the named keys were removed. So only the founders can choose some.
+        var lacksList = list is not null && _exportedKeys is [] && !_hasServedAllKeys;
         var earlier = lacksList
             ? Inheritance.Kept.Where(IsNamed).Select(static id => new ListedEntry(id, Name: id))
             : _exportedKeys;
@@ -218,6 +227,15 @@ internal sealed class StateImport(ReplicatedState empty, IServiceProvider servic
     /// </returns>
     private bool Write(ExportedEntry line)
     {
+        if (
+            line.Service == ExportedEntry.AllClients.Service
+            && line.Entry.KeySpan.SequenceEqual(ExportedEntry.AllClients.Entry.KeySpan)
+        )
+        {
+            _hasServedAllKeys = line.Entry.Value.Span.SequenceEqual(ExportedEntry.AllClients.Entry.Value.Span);
+            return true;
+        }
+
         var service = line.Service.Split('/')[0];
         if (service == IClientList.ServiceName)
             _exportedKeys.Add(ReadListed(line.Entry));

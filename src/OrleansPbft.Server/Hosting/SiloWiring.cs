@@ -175,7 +175,7 @@ internal static class SiloWiring
                 $"RoleAuthority must be the same for all replicas, and the cluster file has '{authority}'. "
                     + "Do not set it for a replica with a folder. 'keys init --role-authority' and 'members propose' set it."
             );
-        services.AddSingleton<SiloEnvironment>().AddSingleton<BackupSource>().AddHostedService<MemoryCheck>();
+        services.AddSingleton<SiloEnvironment>().AddHostedService<MemoryCheck>();
         services.AddSingleton<INodeProvider>(static provider => provider.GetRequiredService<SiloEnvironment>());
         services.AddHostedService(static provider => provider.GetRequiredService<SiloEnvironment>());
         services.AddReplicas(configure);
@@ -214,7 +214,7 @@ internal static class SiloWiring
         services.AddSingleton<ReplicaMetrics>();
         services.AddSingleton<JournalReporter>();
         services.AddSingleton<FailureLog>();
-        services.AddSingleton<SiloNodes>();
+        services.AddSingleton<SiloNodes>().AddSingleton<BackupSource>();
         services.AddSingleton<CallQuarantine>();
         services.AddSingleton<ReplicaFactory>();
         services.AddSingleton<StatusCollector>().AddSingleton<OtherSilos>().AddSingleton<ReplicaFaults>();

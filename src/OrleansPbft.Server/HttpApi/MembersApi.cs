@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// <c>/v1/members</c>, <c>/v1/epochs</c>, <c>/v1/clients</c> and <c>/v1/backup</c>: the members, the epoch
-/// certificates, the clients that this member allows, and backups. A local cluster has none of these.
+/// certificates, the clients that this member allows, and backups. A local cluster has only backups.
 /// </summary>
 internal static class MembersApi
 {
@@ -49,8 +49,9 @@ internal static class MembersApi
             )
             .ProducesOrderingProblems()
             .WithSummary("Removes a client that the silo's key has allowed.");
-        group
+        endpoints
             .MapPost(MemberPaths.Backup, BackUpAsync)
+            .WithTags("Members")
             .WithSummary(
                 $"The certified state, as a file. With 'allowStale' also one that is behind the cluster. The header {MemberPaths.MissingHeader} says by how many batches."
             );
@@ -65,7 +66,7 @@ internal static class MembersApi
                 ProblemMapper.Answer(
                     StatusCodes.Status404NotFound,
                     "local-cluster",
-                    "A local cluster has no members and no epochs. To back it up, stop it and copy its JournalDirectory."
+                    "A local cluster has no members and no epochs. To turn it into a federation, see 'pbft docs pilot'."
                 )
             )
             : next(invocation);
@@ -106,13 +107,14 @@ internal static class MembersApi
 
     private static async Task<IResult> BackUpAsync(SiloServices silo, HttpContext http, bool allowStale = false)
     {
-        var backups = silo.Backups!;
+        var backups = silo.Backups;
+        var orAnother = silo.Member is null ? "Try again" : "Ask another member";
         if (await backups.TakeAsync(http.RequestAborted) is not (_, _, var lease, var missing) backup)
         {
             return ProblemMapper.Answer(
                 StatusCodes.Status409Conflict,
                 "no-state",
-                "This silo has no certified state: its replica is behind or does not run, or the cluster has reached no checkpoint. Ask another member."
+                $"This silo has no certified state: its replica is behind or does not run, or the cluster has reached no checkpoint. {orAnother}."
             );
         }
 
@@ -128,7 +130,7 @@ internal static class MembersApi
                             ? "The cluster does not answer, so that state may be stale. "
                             : $"It lacks the cluster's last {missing} batches. "
                     )
-                    + "'pbft doctor' says why. Ask another member, or take it anyway with 'pbft backup --allow-stale'."
+                    + $"'pbft doctor' says why. {orAnother}, or take it anyway with 'pbft backup --allow-stale'."
             );
         }
 

@@ -9,7 +9,6 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <param name="Container">The silo's own container, in which the <see cref="IGrainsModule"/> finds its services.</param>
 /// <param name="Member">Hosts this silo's only replica; null in a local cluster.</param>
-/// <param name="Backups">Makes backups of the member's state; null in a local cluster.</param>
 /// <param name="Links">The links to the peers; null except in a federation.</param>
 internal sealed record SiloServices(
     ClusterKind Kind,
@@ -24,8 +23,8 @@ internal sealed record SiloServices(
     CallQuarantine Quarantine,
     IOptions<PbftOptions> Options,
     TimeProvider Time,
+    BackupSource Backups,
     SiloEnvironment? Member = null,
-    BackupSource? Backups = null,
     ReplicaLinks? Links = null
 )
 {

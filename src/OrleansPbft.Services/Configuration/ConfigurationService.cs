@@ -42,7 +42,7 @@ internal sealed class ConfigurationService(ClusterConfiguration current, IClient
     private static ReadOnlySpan<byte> LastChanges => "changes"u8;
 
     /// <summary>Makes the certificate of an epoch that has ended.</summary>
-    /// <inheritdoc cref="CertifiedState.Of"/>
+    /// <inheritdoc cref="CertifiedState.Of(ClusterConfiguration, CheckpointCertificate, StateHeader, KeyPair)"/>
     public static EpochCertificate Certify(
         ClusterConfiguration configuration,
         CheckpointCertificate certificate,

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using OrleansPbft.Core;
+using OrleansPbft.Security;
 
 namespace OrleansPbft.Services;
 
@@ -21,53 +22,73 @@ internal sealed record CertifiedState(long Sequence, byte[] Header, Dictionary<s
         CheckpointCertificate certificate,
         StateHeader header,
         KeyPair votingKey
+    ) => Of(configuration.Membership, NamesOf(configuration), certificate, header, votingKey);
+
+    /// <inheritdoc cref="Of(ClusterConfiguration, CheckpointCertificate, StateHeader, KeyPair)"/>
+    /// <param name="names">The names of the replicas, in the order of their ids.</param>
+    public static CertifiedState Of(
+        Membership membership,
+        string[] names,
+        CheckpointCertificate certificate,
+        StateHeader header,
+        KeyPair votingKey
     ) =>
         new(
             certificate.Sequence.Value,
             header.Encode(),
             certificate.Checkpoints.ToDictionary(
-                vote => configuration.Members[vote.Sender.Index].Name,
+                vote => names[vote.Sender.Index],
                 vote =>
                     vote.Envelope.IsEmpty
-                        ? SigningInput
-                            .Checkpoint(configuration.Membership.Id, vote.Sender, certificate.Id)
-                            .Sign(votingKey)
+                        ? SigningInput.Checkpoint(membership.Id, vote.Sender, certificate.Id).Sign(votingKey)
                         : vote.Envelope[^EnvelopeEncoding.SignatureBytes..].ToArray()
             )
         );
 
     /// <summary>Decodes the claimed checkpoint and state header, without verifying the signatures.</summary>
     /// <exception cref="InvalidDataException">The header is malformed.</exception>
-    public (CheckpointId Id, StateHeader Header) Read() =>
+    /// <param name="settings">The <see cref="ReplicatedState.Configuration"/>, which only a local cluster has.</param>
+    public (CheckpointId Id, StateHeader Header) Read(Digest settings = default) =>
         Sequence is > 0 and <= WireLimits.MaxNumber && StateHeader.TryRead(Header, out var header)
-            ? (new(new(Sequence), header.ComputeDigest(Digest.Zero, new(Sequence))), header)
+            ? (new(new(Sequence), header.ComputeDigest(settings, new(Sequence))), header)
             : throw new InvalidDataException("The header of the state is malformed.");
 
     /// <summary>Checks that a quorum of an epoch's members has signed this state.</summary>
     /// <exception cref="InvalidDataException">
     /// A signature is invalid, or the signers are fewer than a quorum.
     /// </exception>
-    public void Verify(ClusterConfiguration configuration)
+    public void Verify(ClusterConfiguration configuration) =>
+        Verify(configuration.Membership, NamesOf(configuration), Read().Id);
+
+    /// <inheritdoc cref="Verify(ClusterConfiguration)"/>
+    /// <param name="names">The names of the replicas, in the order of their ids.</param>
+    /// <param name="id">The checkpoint that <see cref="Read"/> returns.</param>
+    public void Verify(Membership membership, string[] names, CheckpointId id)
     {
-        var (id, quorum) = (Read().Id, configuration.Membership.Cluster.Quorum);
+        var quorum = membership.Cluster.Quorum;
+        var voters = membership.Cluster.All.ToDictionary(
+            replica => names[replica.Index],
+            replica => (Id: replica, VotingKey: membership.Replicas[replica.Index])
+        );
         foreach (var (name, signature) in Signatures)
         {
             if (
-                configuration.ReplicaOf(name) is not { } signer
-                || !SigningInput
-                    .Checkpoint(configuration.Membership.Id, signer, id)
-                    .IsSignedBy(configuration.Members[signer.Index].VotingKey, signature)
+                !voters.TryGetValue(name, out var signer)
+                || !SigningInput.Checkpoint(membership.Id, signer.Id, id).IsSignedBy(signer.VotingKey, signature)
             )
                 throw new InvalidDataException(
-                    $"A signature of the checkpoint {id.Sequence} is not that of a member of epoch {configuration.Epoch}."
+                    $"A signature of the checkpoint {id.Sequence} is not that of a member of epoch {membership.Epoch}."
                 );
         }
 
         if (Signatures.Count < quorum)
             throw new InvalidDataException(
-                $"{Signatures.Count} members of epoch {configuration.Epoch} have signed the checkpoint {id.Sequence}, and {quorum} must."
+                $"{Signatures.Count} members of epoch {membership.Epoch} have signed the checkpoint {id.Sequence}, and {quorum} must."
             );
     }
+
+    private static string[] NamesOf(ClusterConfiguration configuration) =>
+        [.. configuration.Members.Select(static member => member.Name)];
 }
 
 /// <summary>Proves how an epoch ended: with which state, and which configuration follows.</summary>

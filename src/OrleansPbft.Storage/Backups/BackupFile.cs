@@ -1,27 +1,11 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Json;
-using System.Text.Json.Serialization;
 using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.Storage;
-
-/// <summary>The metadata at the start of a backup file, which precedes the chunks of the state.</summary>
-/// <param name="Cluster">The cluster file up to the epoch of the state.</param>
-internal sealed record BackupHead(ClusterFileContent Cluster, CertifiedState State);
-
-[JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    UnmappedMemberHandling = JsonUnmappedMemberHandling.Disallow,
-    RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = true,
-    AllowDuplicateProperties = false,
-    UseStringEnumConverter = true
-)]
-[JsonSerializable(typeof(BackupHead))]
-internal sealed partial class BackupJson : JsonSerializerContext;
 
 /// <summary>
 /// A <em>backup file</em>: the replicated state at one checkpoint, with the certificates that prove the state. The file
@@ -33,11 +17,16 @@ internal sealed partial class BackupJson : JsonSerializerContext;
 /// </remarks>
 internal sealed class BackupFile : IDisposable
 {
+    /// <summary>Tells the operator what to do with the data of a local cluster, where a command needs that of members.</summary>
+    public const string LocalClusterAdvice =
+        "To move a local cluster to a federation, run 'pbft backup' while it runs, then 'backup export' and 'cluster import'. See 'pbft docs pilot'.";
+
     private const string Title = "OrleansPbft backup ";
     private const int Version = 7;
     private const int MaxFrameBytes = 128 << 20; // twice the limit for an operation's result, which the state may hold
 
     private readonly Stream _stream;
+    private readonly ClusterFile? _cluster;
 
     private BackupFile(Stream stream, bool isCertified)
     {
@@ -53,23 +42,45 @@ internal sealed class BackupFile : IDisposable
                     : "The file is not an OrleansPbft backup."
             );
         var head = ReadHead();
-        Cluster = ClusterFile.Of(head.Cluster, allowsUnsigned: !isCertified);
-        if (FormatVersions.FindUnsupported(Cluster.Current.Options) is { } unsupported)
-            throw new InvalidDataException(unsupported);
-        Id = head.State.Read().Id;
         Signers = [.. head.State.Signatures.Keys];
-        if (isCertified && (Id != Cluster.Start || Signers.Length > 0))
-            head.State.Verify(Cluster.Current);
+        switch (head)
+        {
+            case { Cluster: { } content, Local: null }:
+                _cluster = ClusterFile.Of(content, allowsUnsigned: !isCertified);
+                if (FormatVersions.FindUnsupported(_cluster.Current.Options) is { } unsupported)
+                    throw new InvalidDataException(unsupported);
+                (ClusterId, Id) = (_cluster.Id, head.State.Read().Id);
+                if (isCertified && (Id != _cluster.Start || Signers.Length > 0))
+                    head.State.Verify(_cluster.Current);
+                break;
+            case { Cluster: null, Local: { } local }:
+                (ClusterId, Id) = local.Verify(head.State);
+                break;
+            default:
+                throw new InvalidDataException("The backup file's header must describe one cluster.");
+        }
+
         State = new(ReadChunks());
         if (!State.Header.Encode().AsSpan().SequenceEqual(head.State.Header))
             throw new InvalidDataException("The backup file's state is not the one that was signed.");
     }
 
     /// <summary>
-    /// The cluster file in the backup file. The caller must compare its id with a trusted id, because anybody can
-    /// create a valid backup file of a cluster of their own.
+    /// The caller must compare this id with a trusted id, because anybody can create a valid backup file of a cluster
+    /// of their own.
     /// </summary>
-    public ClusterFile Cluster { get; }
+    public ClusterId ClusterId { get; }
+
+    /// <summary>True for the backup of a local cluster, whose one process has made all signatures.</summary>
+    public bool IsLocal => _cluster is null;
+
+    /// <summary>The cluster file in the backup file.</summary>
+    /// <exception cref="InvalidDataException">The backup <see cref="IsLocal"/>.</exception>
+    public ClusterFile Cluster =>
+        _cluster
+        ?? throw new InvalidDataException(
+            $"It is the backup of a local cluster, which has no members. {LocalClusterAdvice}"
+        );
 
     public CheckpointId Id { get; }
 
@@ -115,9 +126,12 @@ internal sealed class BackupFile : IDisposable
         ClusterFile cluster,
         CertifiedState state,
         IEnumerable<Chunk> chunks
-    )
+    ) => Encode(new(cluster.ToContent(), state), chunks);
+
+    /// <inheritdoc cref="Encode(ClusterFile, CertifiedState, IEnumerable{Chunk})"/>
+    public static IEnumerable<ReadOnlyMemory<byte>> Encode(BackupHead content, IEnumerable<Chunk> chunks)
     {
-        var head = JsonSerializer.SerializeToUtf8Bytes(new(cluster.ToContent(), state), BackupJson.Default.BackupHead);
+        var head = JsonSerializer.SerializeToUtf8Bytes(content, BackupJson.Default.BackupHead);
         yield return Magic.ToArray();
         yield return LengthOf(head.Length);
         yield return head;

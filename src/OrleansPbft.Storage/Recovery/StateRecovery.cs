@@ -168,6 +168,21 @@ internal sealed class StateRecovery
             || Directory.EnumerateDirectories(path, "epoch-*").Any()
         );
 
+    /// <summary>
+    /// True for the directory of a local cluster, and for the folder of one of its replicas. Those folders have their
+    /// segments at the top, where a member has a folder for each epoch.
+    /// </summary>
+    private static bool IsOfLocalCluster(string path) =>
+        Array.Exists([path, Path.GetFullPath("..", path)], static directory =>
+            Directory.Exists(directory)
+            && Enumerable
+                .Range(0, ClusterSize.MaxReplicas)
+                .Select(replica => ConfigFolder.JournalOf(directory, replica))
+                .Any(static journal =>
+                    Directory.Exists(journal) && Directory.EnumerateFiles(journal, "*.segment").Any()
+                )
+        ) && !IsJournalDirectory(path);
+
     private static string NamesOf(IEnumerable<string> sources) => string.Join(" and ", sources.Distinct());
 
     /// <summary>
@@ -202,6 +217,10 @@ internal sealed class StateRecovery
     {
         _progress?.Show("reading the journals", Array.IndexOf(_sources.Journals, path), _sources.Journals.Length);
         var storage = new DirectoryStorage(path);
+        if (IsOfLocalCluster(storage.Name))
+            throw new InvalidDataException(
+                $"It belongs to a local cluster, and a recovery needs the journals of members. Start the local cluster's silo on its JournalDirectory, or on a copy of it. {BackupFile.LocalClusterAdvice}"
+            );
         if (!IsJournalDirectory(storage.Name))
         {
             string[] near = [Path.Combine(path, ConfigFolder.Journals), Path.GetFullPath("..", storage.Name)];

@@ -53,6 +53,19 @@ public sealed class ImportedKeyTests : IDisposable
     }
 
     [Fact]
+    public void The_named_keys_of_a_cluster_that_served_every_key_are_inherited_unless_they_are_left_out()
+    {
+        var tester = new ReplicatedGrainTester(typeof(CallerTests.CallerEchoGrain));
+        tester.SignInAs("web", "admin");
+        string[] lines = [tester.ExportRows(), """{"service":"Clients/1","key":"*","json":true}"""];
+
+        var (_, list, _) = Import(KeyInheritance.Default, lines);
+
+        Assert.Equal((true, false), (list.IsInherited(tester.Client), list.Allows(tester.Client)));
+        Assert.False(Import(new([], [$"{tester.Client}"]), lines).List.IsInherited(tester.Client));
+    }
+
+    [Fact]
     public void A_line_cannot_hide_one_key_behind_another()
     {
         var line = LineOf(Silo).Replace($"\"client\":\"{Silo}", $"\"client\":\"{Older}", StringComparison.Ordinal);

@@ -129,15 +129,15 @@ internal sealed class BackupTarget : ITarget
     /// </summary>
     private static byte[] RepairHead(byte[] json, byte[] header)
     {
-        if (Parse(json) is not { } head)
+        if (Parse(json) is not { Cluster: { } cluster } head)
             return json;
         head = head with { State = head.State with { Header = header } };
         _ = Accepts(() =>
         {
-            var epoch = new ClusterConfiguration(head.Cluster.Founding);
-            head = head with { Cluster = head.Cluster with { Id = $"{epoch.Membership.Id}" } };
-            Sign(head.Cluster.Signatures, epoch, member => SigningInput.Founding(epoch).Sign(PairOf(member.AdminKey)));
-            foreach (var end in head.Cluster.Epochs.TakeWhile(static certificate => certificate is not null))
+            var epoch = new ClusterConfiguration(cluster.Founding);
+            head = head with { Cluster = cluster with { Id = $"{epoch.Membership.Id}" } };
+            Sign(cluster.Signatures, epoch, member => SigningInput.Founding(epoch).Sign(PairOf(member.AdminKey)));
+            foreach (var end in cluster.Epochs.TakeWhile(static certificate => certificate is not null))
             {
                 Certify(end.State, epoch); // in case the changes are malformed
                 var next = epoch.Next(end.Changes);

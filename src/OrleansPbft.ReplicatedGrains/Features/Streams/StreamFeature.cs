@@ -59,7 +59,10 @@ internal sealed class StreamFeature : CallFeature
         if (kind.Prefix != Subscriptions.ByGrain)
             return false;
         var (grain, stream) = Subscriptions.Parse(key);
-        new Subscriptions(import.State).Set(stream, grain, GrainImport.Read<Subscription>(value));
+        var subscription = GrainImport.Read<Subscription>(value);
+        new Subscriptions(import.State).Set(stream, grain, subscription);
+        if (subscription.Caller is { Relay: null, Client: var maker })
+            import.Keys.TryAdd(maker, null);
         return true;
     }
 
