@@ -31,7 +31,7 @@ public sealed partial class LayerTests
         ["Projections"] = ($"{Client} ReplicatedGrains", "."),
         ["AspNetCore"] = (Client, "."),
         ["Admin"] = (Client, "Exporters | Documents | ."),
-        ["Storage"] = ("Core Security Services", "Backups | Files Journal Rows | . | Recovery"),
+        ["Storage"] = ("Core Security Services", "Files Journal Rows | Backups | . | Recovery"),
         ["Node"] = ($"{Client} Admin Storage", "Faults | EventLoop | Telemetry | . Epochs"),
         ["Server"] = ($"{Client} Gateway AspNetCore Admin Storage Node", null),
         ["Server.ReplicatedGrains"] = (
