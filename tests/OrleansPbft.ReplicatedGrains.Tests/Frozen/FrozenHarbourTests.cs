@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Harbour;
+using OrleansPbft.Services;
 using OrleansPbft.Storage;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;
@@ -90,6 +91,31 @@ public sealed class FrozenHarbourTests : IDisposable
         var history = await grains.GetHistoryAsync<IVessel>("anna", new() { OldestFirst = true, Limit = 4 }, ending);
         Assert.Equal(["Register", "Sell", "Sell", "Sell"], history.Entries.Select(static entry => entry.Method));
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => grains.GetStateAsync<IVessel>("wreck", ending));
+    }
+
+    [Theory, MemberData(nameof(Releases))]
+    public void A_key_without_a_name_is_inherited_for_its_subscription_from_a_cluster_that_served_every_key(
+        string release
+    )
+    {
+        var (export, lines) = (Path.Combine(release, "export.jsonl"), Path.Combine(_copies.FullName, "open.jsonl"));
+        string[] dropped = ["\"service\":\"Clients/1\"", "\"key\":\"~client/"];
+        File.WriteAllLines(
+            lines,
+            File.ReadLines(export)
+                .Where(line => !dropped.Any(part => line.Contains(part, StringComparison.Ordinal)))
+                .Append("""{"service":"Clients/1","key":"*","json":true}""")
+        );
+        var import = ImportTests.CreateImport(Grains, new KeyValueStore(), new ClientRegister([]));
+        import.AllowsRemovals = true;
+
+        import.Run(lines, allowsDefaults: true);
+
+        var inherited = Assert.Single(import.EarlierKeys);
+        Assert.Equal(
+            ($"{FindClient(export, "clerk@port")}", EarlierKeyStatus.Inherited),
+            (inherited.Client, inherited.Status)
+        );
     }
 
     /// <summary>Edition 2 has taken the broker off the owners of a berth, and rc.4 has not listed a berth without a vessel.</summary>
