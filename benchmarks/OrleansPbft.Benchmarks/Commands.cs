@@ -66,6 +66,12 @@ internal static partial class Commands
             Endurance(),
             EqualWork(),
             Define(
+                "states",
+                "Reading 20,000 states in pages, compared with one call for each.",
+                [Rounds],
+                parsed => StateReport.RunAsync(parsed.GetValue(Rounds))
+            ),
+            Define(
                 "pages",
                 "A page of an index and of a history, among a million grains and among 10,000.",
                 [Rounds],

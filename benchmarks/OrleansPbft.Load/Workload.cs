@@ -21,6 +21,9 @@ internal enum WorkloadKind
     OpenAssets,
     FindAssets,
     ReadHistory,
+
+    /// <summary>Reads the state of each asset once: in pages if there is one caller, and else with a call for each.</summary>
+    ReadStates,
     ReuseFirstId,
 
     /// <summary>Fails unless the grains' balances and quantities add up to all acknowledged calls.</summary>
