@@ -84,6 +84,7 @@ internal static class HttpApi
                 ));
         IGrainsModule.Deployed?.AddHttpApi(services);
         services.AddHealthChecks().AddPbft();
+        services.AddSingleton<IStartupFilter, HeadRequests>();
         services.AddSingleton(_ => new OperationLimiter(http.MaxOperationsInFlight));
         services.AddSingleton<EventStreams>().AddSingleton<OperatorLog>().AddHostedService<TokenFileWatcher>();
         services.AddSingleton<SignInCodes>().AddHostedService<TokenPublisher>();

@@ -178,6 +178,32 @@ public sealed partial class HttpCallerTests
     }
 
     [Fact]
+    public async Task Head_gets_the_headers_of_get_and_leaves_the_connection_usable()
+    {
+        using HttpClient http = new(new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
+        foreach (
+            var (path, status, type) in new[]
+            {
+                ("status", OK, "application/json"),
+                ("events", OK, "text/event-stream"),
+                ("grains/CallerEchoGrain/events?key=bob@bank", OK, "text/event-stream"),
+                ("nothing", NotFound, "application/problem+json"),
+                ("status", OK, "application/json"),
+            }
+        )
+        {
+            using HttpRequestMessage request = new(HttpMethod.Head, $"{silo.Server.Urls.First()}/v1/{path}");
+            request.Headers.Authorization = new("Bearer", Operator);
+            request.Headers.Accept.ParseAdd("text/event-stream, */*");
+            if (path.Contains("bob", StringComparison.Ordinal))
+                request.Headers.Add(GrainCaller.Header, Bob);
+            using var response = await http.SendAsync(request, Cancelled).InTime();
+
+            Assert.Equal((status, type), (response.StatusCode, response.Content.Headers.ContentType?.MediaType));
+        }
+    }
+
+    [Fact]
     [Trait("Category", "Long")]
     public async Task A_quiet_stream_repeats_its_position()
     {
