@@ -42,19 +42,19 @@ public sealed class StockRow : ProjectedRow
     public int Count { get; init; }
 }
 
-public sealed class ChangeRow : HistoryRow
-{
-    public required string Member { get; init; }
-}
-
-public sealed class CityRow : VersionRow;
-
 public sealed class Reports(DbContextOptions<Reports> options) : DbContext(options)
 {
     public DbSet<ShopRow> Shops => Set<ShopRow>();
     public DbSet<StockRow> Stock => Set<StockRow>();
     public DbSet<ProjectionPosition> Positions => Set<ProjectionPosition>();
 }
+
+public sealed class ChangeRow : HistoryRow
+{
+    public required string Member { get; init; }
+}
+
+public sealed class CityRow : VersionRow;
 
 public static class Examples
 {
