@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using System.Text;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization.Configuration;
@@ -51,7 +52,7 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
     }
 
     [Fact]
-    public async Task Loaded_grains_are_written_as_the_same_table_by_a_list_a_query_and_a_backup()
+    public async Task Loaded_grains_are_written_as_the_same_table_by_a_list_and_a_query()
     {
         var note = new string('n', 150_000); // more than a result holds, and more than a row of the state
         var file = cluster.Write(
@@ -88,6 +89,66 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         );
     }
 
+    [Fact]
+    public async Task A_backup_gives_the_table_of_its_checkpoint_each_time()
+    {
+        var (folder, backup, table) = (
+            cluster.PathOf("federation"),
+            cluster.PathOf("a.backup"),
+            cluster.PathOf("a.csv")
+        );
+        await SucceedAsync(
+            "keys",
+            "init",
+            "--out",
+            folder,
+            "--replicas",
+            "1",
+            "--address",
+            $"127.0.0.1:{TestPorts.Reserve()}",
+            "--service=Grains"
+        );
+        var member = Path.Combine(folder, "replica-0");
+        await using var silo = await TestSilo.StartMemberAsync(member, AddGrains);
+        string[] client = ["--config", Path.Combine(folder, "client")];
+        var file = cluster.Write(
+            "large.csv",
+            $"key,owner,price,validUntil,note\na,=Zoë,1.50,2026-01-01,\nb,bob,2,2026-01-02,{new string('n', 150_000)}\n"
+        );
+        await SucceedAsync(["grains", "load", "Deed", "Issue", file, "--key-column", "key", .. client]);
+        var live = await SucceedAsync(["grains", "keys", "Deed", "--state", "--all", "--csv", .. client]);
+        await SucceedAsync("backup", "--out", backup, "--folder", member, "--endpoint", silo.Address);
+
+        var piped = await SucceedAsync("backup", "export", backup, "--grain", "Deed", "--csv");
+        var saved = await SucceedAsync(
+            "backup",
+            "export",
+            backup,
+            "--grain",
+            "Deed",
+            "--csv",
+            "--out",
+            table,
+            "--json"
+        );
+        var unknown = await ConsoleRun.OfAsync("backup", "export", backup, "--grain", "Dead", "--csv");
+
+        var bytes = await File.ReadAllBytesAsync(table, TestContext.Current.CancellationToken);
+        Assert.Equal(live.Output, piped.Output);
+        Assert.Equal(live.Output, Encoding.Latin1.GetString(bytes));
+        Assert.Contains(Convert.ToHexStringLower(SHA256.HashData(bytes)), piped.Errors, StringComparison.Ordinal);
+        Assert.Empty(JsonFields.Problems("backup export", saved.Json));
+        Assert.Equal((ExitCode.Failure, ""), (unknown.ExitCode, unknown.Output));
+        Assert.Contains("Did you mean 'Deed'?", unknown.Errors, StringComparison.Ordinal);
+
+        static async Task<ConsoleRun> SucceedAsync(params string[] command)
+        {
+            var run = await ConsoleRun.OfAsync(command);
+            Assert.True(run.ExitCode == ExitCode.Done, run.Errors);
+            return run;
+        }
+    }
+
     [Theory]
     [InlineData("Till Amounts", "read-only")]
     [InlineData("Till Ad", "Did you mean 'Add'?")]
@@ -101,6 +162,12 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         Assert.Equal(ExitCode.Usage, run.ExitCode);
         Assert.Contains(problem, run.Errors, StringComparison.Ordinal);
     }
+
+    /// <summary>The grains' assembly has no generated manifest, so that no other silo of this process runs them.</summary>
+    private static void AddGrains(ISiloBuilder silo) =>
+        silo.Services.Configure<TypeManifestOptions>(static manifest =>
+            manifest.InterfaceImplementations.UnionWith([typeof(Deed), typeof(Till)])
+        );
 
     private string[] WriteTills(int first)
     {
@@ -142,10 +209,7 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         {
             _silo = await TestSilo.StartWithAsync(static silo =>
             {
-                // The grains' assembly has no generated manifest, so that no other silo of this process runs them.
-                silo.Services.Configure<TypeManifestOptions>(static manifest =>
-                    manifest.InterfaceImplementations.UnionWith([typeof(Deed), typeof(Till)])
-                );
+                AddGrains(silo);
                 silo.AddPbftLocalCluster(static options =>
                     {
                         options.JournalDirectory = PbftOptions.InMemory;
