@@ -29,7 +29,9 @@ internal static class TableReport
         var results = await Turns.TakeAsync([false, true], rounds, async isConsole =>
         {
             await cluster.Load.SettleAsync();
-            return await (isConsole ? LoadAsync(cluster.Silos, table) : cluster.Load.RunAsync(payments));
+            var turn = await (isConsole ? LoadAsync(cluster.Silos, table) : cluster.Load.RunAsync(payments));
+            Progress.Report($"{(isConsole ? "The console" : "The client")}: {turn.Rate:N0} rows/s");
+            return turn;
         });
         MarkdownTable.PrintHead("rows", "grains load, rows/s", $"client with {Callers} callers", "ratio");
         MarkdownTable.PrintRow(
