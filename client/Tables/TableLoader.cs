@@ -16,10 +16,11 @@ internal sealed class TableLoader(
 ) : IDisposable
 {
     /// <summary>The most rows that a kill leaves in doubt.</summary>
-    public const int MaxCalls = 1024;
+    /// <remarks>A request has up to 1,024 calls. With twice as many, the client has a request to send while the file is flushed.</remarks>
+    public const int MaxCalls = 2048;
 
     // How far the loader reads beyond a row that is late, or that waits for an earlier row of its key.
-    private const int MaxWindowRows = 32 * MaxCalls;
+    private const int MaxWindowRows = 16 * MaxCalls;
     private const int MaxWindowBytes = 32 << 20;
 
     /// <summary>How long an interrupted run waits for its answers. The process ends 5 s after Ctrl-C.</summary>

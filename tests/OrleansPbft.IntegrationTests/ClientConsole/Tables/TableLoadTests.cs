@@ -198,7 +198,7 @@ public sealed class TableLoadTests : IDisposable
     public async Task A_failed_key_holds_up_its_rows_however_far_they_are_apart()
     {
         var between = Enumerable
-            .Range(2, 2 * TableLoader.MaxCalls)
+            .Range(2, TableLoader.MaxCalls)
             .Select(static till => $"{till},{(till % 2 == 0 ? 1 : -1)}");
 
         var output = await _rig.RunAsync(Tills(["1,-1", .. between, "1,1", "2,2", "3,3"]));
