@@ -8,7 +8,11 @@ namespace OrleansPbft.ClientConsole.Tables;
 /// <summary>A row of a table, with the call that it stands for.</summary>
 /// <param name="Number">Its number in the <see cref="LoadProgress"/>, from 1. A rejected row keeps its number.</param>
 /// <param name="Bytes">About how much memory it takes.</param>
-internal sealed record TableRow(long Line, long Number, Cell[] Cells, GrainCall Call, int Bytes);
+internal sealed record TableRow(long Line, long Number, Cell[] Cells, GrainCall Call, int Bytes)
+{
+    /// <summary>The <see cref="RowProgress.SentAt"/> of the attempt that a file of rejected rows lists as in doubt.</summary>
+    public long? InDoubtSince { get; init; }
+}
 
 /// <summary>Reads the rows of a file as calls of one method.</summary>
 internal sealed class CallTable : IDisposable
@@ -43,6 +47,9 @@ internal sealed class CallTable : IDisposable
     /// <summary>How many rows <see cref="Check"/> has found.</summary>
     public long Count { get; private set; }
 
+    /// <summary>How many lines with text <see cref="Check"/> has skipped above the header.</summary>
+    public int TitleLines { get; private set; }
+
     /// <summary>The load whose rejected rows these are; null for a new table. <see cref="Check"/> finds it.</summary>
     public string? Origin { get; private set; }
 
@@ -50,6 +57,7 @@ internal sealed class CallTable : IDisposable
     /// <exception cref="TableException">Some cells do not fit their columns.</exception>
     public void Check(ConsoleIo io, CancellationToken cancellationToken)
     {
+        CheckTitle();
         List<string> problems = [];
         var (counts, previous) = (new long[Map.Columns.Length + 1], 0L);
         foreach (var (line, cells) in _file.ReadRows(Map.Header))
@@ -92,6 +100,21 @@ internal sealed class CallTable : IDisposable
 
     public void Dispose() => _json.Dispose();
 
+    /// <summary>Refuses rows above the header, where a sort of the whole sheet leaves them. A title has one cell, or fits no call.</summary>
+    private void CheckTitle()
+    {
+        foreach (var (line, cells) in _file.ReadTitle(Map.Header))
+        {
+            var filled = cells.Count(static cell => !string.IsNullOrWhiteSpace(cell.Text));
+            Cell[] padded = [.. cells, .. new Cell[Map.Columns.Length]]; // an earlier header may have fewer columns
+            if (filled > 1 && ToRow(line, number: 0, padded, static (_, _) => { }) is not null)
+                throw new TableException([
+                    $"Line {line} looks like a row, but the header is in line {Map.Header.Line}. Move the header above all rows. If that line is a title, delete it.",
+                ]);
+            TitleLines += Math.Min(filled, 1);
+        }
+    }
+
     /// <param name="report">Takes the position of a faulty cell, or -1 for the whole row, and the rest of a sentence.</param>
     /// <returns>Null if the row is faulty.</returns>
     private TableRow? ToRow(long line, long number, Cell[] cells, Action<int, string> report)
@@ -102,7 +125,7 @@ internal sealed class CallTable : IDisposable
             return null;
         }
 
-        var (key, faulty) = ("", default(HashSet<int>));
+        var (key, inDoubtSince, faulty) = ("", default(long?), default(HashSet<int>));
         for (var position = 0; position < Math.Min(cells.Length, Map.Columns.Length); position++)
         {
             try
@@ -111,7 +134,7 @@ internal sealed class CallTable : IDisposable
                 if (position == Map.Key)
                     key = CellParser.ParseKey(cells[position], _schema.Type!);
                 else if (position == Map.Origin)
-                    number = ParseOrigin(cells[position]);
+                    (number, inDoubtSince) = ParseOrigin(cells[position]);
             }
             catch (FormatException refused)
             {
@@ -134,7 +157,12 @@ internal sealed class CallTable : IDisposable
         if (bytes > _maxRequestBytes)
             Refuse(-1, $"needs a request of about {bytes:N0} bytes, but the cluster allows {_maxRequestBytes:N0}.");
         bytes += cells.Sum(static cell => sizeof(char) * (cell.Text?.Length + 8 ?? 8));
-        return faulty is null ? new(line, number, cells, new(_schema.Key, key, _method, [.. arguments]), bytes) : null;
+        return faulty is null
+            ? new(line, number, cells, new(_schema.Key, key, _method, [.. arguments]), bytes)
+            {
+                InDoubtSince = inDoubtSince,
+            }
+            : null;
 
         void Refuse(int position, string message)
         {
@@ -165,9 +193,9 @@ internal sealed class CallTable : IDisposable
         : Map.IsIgnored[position] || string.IsNullOrWhiteSpace(cell.Text) ? cell
         : throw new FormatException("is in a column without a name. Name the column, or give --ignore-column ''.");
 
-    private long ParseOrigin(Cell cell) =>
-        RejectedFile.TryParseRow(cell.Text, out var load, out var number) && (Origin ??= load) == load
-            ? number
+    private (long Number, long? InDoubtSince) ParseOrigin(Cell cell) =>
+        RejectedFile.ParseRow(cell.Text) is var (load, number, inDoubtSince) && (Origin ??= load) == load
+            ? (number, inDoubtSince)
             : throw new FormatException(
                 "names no row of the load that has written this file. Leave this column as it was, and put other rows into a file of their own."
             );

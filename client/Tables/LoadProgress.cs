@@ -81,8 +81,17 @@ internal sealed class LoadProgress : IDisposable
     public bool IsHandedOver => _load.Attempt == 1;
 
     /// <summary>Creates the file of a new load. The file never appears incomplete, and never replaces another.</summary>
+    /// <exception cref="IOException">The file exists, or another run is creating it.</exception>
     public static void Create(string path, LoadBinding binding)
     {
+        // On Unix, File.Move looks for the target and then renames. Without the lock, two runs could each get a file.
+        using var creating = File.OpenHandle(
+            $"{path}.lock",
+            FileMode.OpenOrCreate,
+            FileAccess.Write,
+            FileShare.None,
+            FileOptions.DeleteOnClose
+        );
         var unfinished = $"{path}.{Guid.NewGuid():N}.new";
         try
         {

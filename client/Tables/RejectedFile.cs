@@ -1,4 +1,3 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Globalization;
 using OrleansPbft.Security;
 
@@ -32,16 +31,23 @@ internal sealed class RejectedFile : IDisposable
         _writer.EndRow();
     }
 
-    public static bool TryParseRow(string? cell, [NotNullWhen(true)] out string? load, out long number)
+    /// <summary>Reads a cell of <see cref="RowColumn"/>; null if <see cref="Add"/> has not written it.</summary>
+    public static (string Load, long Number, long? InDoubtSince)? ParseRow(string? cell)
     {
-        (load, number) = (null, 0);
-        if (cell?.Split('/') is not [var id, var digits])
-            return false;
-        load = id;
-        return long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out number) && number > 0;
+        return cell?.Split('/') switch
+        {
+            [var load, var row] when Parse(row) is { } number => (load, number, null),
+            [var load, var row, var sent] when Parse(row) is { } number && Parse(sent) is { } at => (load, number, at),
+            _ => null,
+        };
+
+        static long? Parse(string digits) =>
+            long.TryParse(digits, NumberStyles.None, CultureInfo.InvariantCulture, out var value) && value > 0
+                ? value
+                : null;
     }
 
-    public void Add(TableRow row, string reason)
+    public void Add(TableRow row, RowResult result)
     {
         foreach (var position in _positions)
         {
@@ -52,8 +58,9 @@ internal sealed class RejectedFile : IDisposable
                 _writer.Write(cell);
         }
 
-        _writer.Write(string.Create(CultureInfo.InvariantCulture, $"{_load}/{row.Number:D10}")); // so that it sorts as text
-        _writer.Write(reason);
+        var doubt = result.End == RowEnd.InDoubt ? $"/{result.Progress.SentAt}" : "";
+        _writer.Write(string.Create(CultureInfo.InvariantCulture, $"{_load}/{row.Number:D10}{doubt}")); // so that it sorts as text
+        _writer.Write(result.Reason);
         _writer.EndRow();
     }
 

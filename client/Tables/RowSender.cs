@@ -59,7 +59,14 @@ internal sealed class RowSender(GrainClient grains, string load, long retention,
                 CallIdStatus.Failed => new(End: null, new(RowState.Open, sent.Attempt + 1)),
                 // That proves nothing. Only a repetition does, while the replicas would still know the id.
                 _ when IsKept(sent) => new(End: null, sent),
-                _ when ResendsInDoubt => new(End: null, sent with { State = RowState.Open }),
+                // The user's check covers only the attempt that the file lists, and none that was sent since.
+                _ when ResendsInDoubt && row.InDoubtSince == sent.SentAt => new(
+                    End: null,
+                    sent with
+                    {
+                        State = RowState.Open,
+                    }
+                ),
                 _ => Expired(row, sent),
             };
         }

@@ -59,16 +59,7 @@ internal sealed class TableFile : IDisposable
         {
             foreach (var separator in Separators)
             {
-                using var csv = CsvReader.FromText(
-                    line,
-                    new()
-                    {
-                        Separator = separator,
-                        HasHeader = false,
-                        TrimWhitespace = true,
-                    }
-                );
-                var names = csv.Read() ? csv.Current.ToArray() : [];
+                var names = Array.ConvertAll(Split(line, separator, trims: true), static cell => cell.Text ?? "");
                 var normalized = Array.ConvertAll(names, static name => Column.Normalize(name.TrimStart('\'')));
                 if (!normalized.Contains(key) || known.Intersect(normalized).Count() is var found && found <= most)
                     continue;
@@ -84,6 +75,13 @@ internal sealed class TableFile : IDisposable
             ?? throw new InvalidDataException(
                 $"{Name} has no header with the column '{keyColumn}' in its first {MaxHeaderLine} lines. Give the header of the keys' column as --key-column."
             );
+    }
+
+    /// <summary>Reads the lines above the header.</summary>
+    public IEnumerable<(long Line, Cell[] Cells)> ReadTitle(TableHeader header)
+    {
+        for (var lines = ReadLines(); lines.ReadLine() is { } line && lines.Number < header.Line; )
+            yield return (lines.Number, Split(line, header.Separator, header.IsPadded));
     }
 
     /// <summary>Reads the rows below the header, without the empty ones.</summary>
@@ -105,19 +103,40 @@ internal sealed class TableFile : IDisposable
         using var csv = CsvReader.Create(text, options, leaveOpen: true);
         while (TryRead(csv, header))
         {
-            var cells = new Cell[csv.FieldCount];
-            for (var i = 0; i < cells.Length; i++)
-            {
-                var isQuoted = csv.GetRawSpan(i).TrimStart(" \t"u8) is [(byte)'"', ..];
-                cells[i] = isQuoted || !csv.IsEmpty(i) ? new(csv.GetString(i), isQuoted) : default;
-            }
-
+            var cells = CellsOf(csv);
             if (!Array.TrueForAll(cells, static cell => string.IsNullOrWhiteSpace(cell.Text)))
                 yield return (header.Line + csv.LineNumber, cells);
         }
     }
 
     public void Dispose() => _copy.Dispose();
+
+    private static Cell[] CellsOf(CsvReader csv)
+    {
+        var cells = new Cell[csv.FieldCount];
+        for (var i = 0; i < cells.Length; i++)
+        {
+            var isQuoted = csv.GetRawSpan(i).TrimStart(" \t"u8) is [(byte)'"', ..];
+            cells[i] = isQuoted || !csv.IsEmpty(i) ? new(csv.GetString(i), isQuoted) : default;
+        }
+
+        return cells;
+    }
+
+    /// <summary>Splits a line that need not be valid CSV.</summary>
+    private static Cell[] Split(string line, char separator, bool trims)
+    {
+        using var csv = CsvReader.FromText(
+            line,
+            new()
+            {
+                Separator = separator,
+                HasHeader = false,
+                TrimWhitespace = trims,
+            }
+        );
+        return csv.Read() ? CellsOf(csv) : [];
+    }
 
     private bool TryRead(CsvReader csv, TableHeader header)
     {

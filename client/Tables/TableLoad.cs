@@ -153,14 +153,19 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         ];
         var summary =
             $"{Rows(json.rows)}: {json.loaded:N0} loaded{string.Concat(others.Where(static one => one.Count > 0).Select(static one => $", {one.Count:N0} {one.Words}"))}.";
+        string[] title =
+            table.TitleLines > 0
+                ? [$"  The text above the header in line {table.Map.Header.Line} was skipped as a title."]
+                : [];
         return path is null
             ? CommandOutput.Done(
-                [summary, $"  Keep {progress.Path}. Without it, the same command runs every row again."],
+                [summary, .. title, $"  Keep {progress.Path}. Without it, the same command runs every row again."],
                 json
             )
             : CommandOutput.Done(
                 [
                     summary,
+                    .. title,
                     .. shown,
                     $"{path} has the rows that are not loaded, with their reasons. Correct it, and load it with the same options and --apostrophes remove.",
                 ],
@@ -176,7 +181,7 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         {
             var count = ++counts[(int)result.End!.Value];
             if (result.Progress.State != RowState.Done)
-                rejected.Add(row, result.Reason);
+                rejected.Add(row, result);
             if (result.Progress.State != RowState.Done && count <= MaxShownRows)
                 shown.Add($"  Line {row.Line}, key {row.Call.Key}: {result.Reason}");
             if (++ended % ProgressEveryRows == 0)

@@ -142,6 +142,61 @@ public sealed class TableLoadTests : IDisposable
     }
 
     [Fact]
+    public async Task A_request_to_resend_does_not_cover_the_attempt_that_it_has_made_itself()
+    {
+        var load = Tills("1,1");
+        await CrashAsync(load, atCall: 1, hasArrived: false);
+        _rig.Tester.Time += TimeSpan.FromDays(2);
+        await _rig.RunAsync(load);
+        var resend = Correct(static text => text) with { ResendsInDoubt = true };
+        await CrashAsync(resend, atCall: 1, hasArrived: false);
+        _rig.Tester.Time += TimeSpan.FromDays(2);
+
+        Assert.Equal((ExitCode.NoQuorum, "1 row: 0 loaded, 1 in doubt."), SummaryOf(await _rig.RunAsync(resend)));
+        Assert.Equal((ExitCode.NoQuorum, "1 row: 0 loaded, 1 in doubt."), SummaryOf(await _rig.RunAsync(resend)));
+        Assert.Equal(
+            (ExitCode.Done, "1 row: 1 loaded."),
+            SummaryOf(await _rig.RunAsync(resend with { File = _rig.PathOf("table.rejected-2.csv") }))
+        );
+    }
+
+    [Theory]
+    [InlineData("Tills\n1,1\ntill,amount\n2,2\n")]
+    [InlineData("till,amount\n1,1\ntill,amount,note\n2,2,a\n")]
+    public async Task A_row_above_the_header_is_refused(string text)
+    {
+        var load = TableRig.OfTills(_rig.Write(text));
+
+        var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(load));
+
+        Assert.Contains(
+            "Line 2 looks like a row, but the header is in line 3",
+            refusal.Message,
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
+    public async Task A_load_says_that_it_has_skipped_a_title()
+    {
+        var output = await _rig.RunAsync(TableRig.OfTills(_rig.Write("2026,\nSaved by,Ada\ntill,amount\n1,1\n")));
+
+        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(output));
+        Assert.Contains("above the header in line 3 was skipped", output.Text, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_run_that_is_creating_the_progress_file_excludes_a_second_run()
+    {
+        var load = Tills("1,1");
+        await using (File.Create($"{load.File}{LoadProgress.Extension}.lock"))
+            await Assert.ThrowsAsync<IOException>(() => _rig.RunAsync(load));
+
+        Assert.Equal((ExitCode.Done, "1 row: 1 loaded."), SummaryOf(await _rig.RunAsync(load)));
+        Assert.Empty(Directory.GetFiles(_rig.PathOf(""), "*.lock"));
+    }
+
+    [Fact]
     public async Task An_answer_that_is_lost_is_asked_for_again_but_not_after_the_machine_has_slept()
     {
         var calls = 0;
