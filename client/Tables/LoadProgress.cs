@@ -15,6 +15,9 @@ internal sealed record LoadBinding(string Cluster, string Client, string Call, s
 {
     /// <summary>Begins each call id. It is random, so that a new load of an equal file makes new calls.</summary>
     public string Id { get; init; } = $"load-{RandomNumberGenerator.GetHexString(16, lowercase: true)}";
+
+    /// <summary>The <see cref="TableFormat.Choices"/>. Rejected rows need them too, but a spreadsheet may have changed their form.</summary>
+    public string[] Choices { get; init; } = [];
 }
 
 internal enum RowState : byte

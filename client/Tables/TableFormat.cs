@@ -17,6 +17,14 @@ internal sealed record TableFormat(string KeyColumn)
     /// <summary>The text that means null if it has no quotes.</summary>
     public string? NullWord { get; init; }
 
+    /// <summary>The given options without which a cell may still be read, but as another value.</summary>
+    public string[] Choices =>
+        [
+            .. HasDecimalComma is null ? [] : (string[])["--decimal"],
+            .. DateFormat is null ? [] : (string[])["--date-format"],
+            .. TimeZone is null ? [] : (string[])["--time-zone"],
+        ];
+
     /// <summary>Is equal for two formats that read the same calls from a file.</summary>
     public string Fingerprint =>
         string.Join(

@@ -34,6 +34,10 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             throw new UsageException(
                 "--resend-in-doubt is for a file of rejected rows, from which you have deleted those that have run."
             );
+        if (table.Origin is not null && Format.RemovesApostrophes == false)
+            throw new UsageException(
+                "The console has added apostrophes to this file of rejected rows. Give --apostrophes remove in place of keep."
+            );
         if (IsDryRun)
             return CommandOutput.Done(
                 [
@@ -54,7 +58,10 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             file.Digest,
             format,
             table.Count
-        );
+        )
+        {
+            Choices = Format.Choices,
+        };
         using var progress = LoadProgress.Open(Locate(table, wanted));
         RequireBinding(progress, wanted, table.Origin);
         progress.BeginRun(retention, handsOver: table.Origin is not null);
@@ -84,6 +91,10 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
     private void RequireBinding(LoadProgress progress, LoadBinding wanted, string? origin)
     {
         var bound = progress.Binding;
+        if (origin == bound.Id && bound.Choices.Except(wanted.Choices).ToArray() is [_, ..] missing)
+            throw new UsageException(
+                $"These rows are of a load with {string.Join(" and ", missing)}. Give that again, or their cells may get other values."
+            );
         var problem =
             origin is not null && origin != bound.Id ? $"is of {bound.Id}, but the rows are of {origin}."
             : bound.Cluster != wanted.Cluster

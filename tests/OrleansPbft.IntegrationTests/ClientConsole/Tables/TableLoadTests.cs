@@ -61,6 +61,27 @@ public sealed class TableLoadTests : IDisposable
         Assert.Equal([1, 2], await _rig.AmountsOf(1));
     }
 
+    [Theory]
+    [InlineData(null, true, "a load with --decimal and --time-zone")]
+    [InlineData(true, false, "remove in place of keep")]
+    public async Task Rejected_rows_are_refused_with_options_that_may_give_them_other_values(
+        bool? hasComma,
+        bool removes,
+        string problem
+    )
+    {
+        TableFormat format = new("till") { HasDecimalComma = true, TimeZone = TimeZoneInfo.Utc };
+        await _rig.RunAsync(Tills("1,-1500") with { Format = format });
+        var corrected = Correct(static text => text.Replace("1,-1500", "1,1500", StringComparison.Ordinal));
+        TableFormat other = new("till") { HasDecimalComma = hasComma, RemovesApostrophes = removes };
+
+        var refusal = await Record.ExceptionAsync(() => _rig.RunAsync(corrected with { Format = other }));
+        await _rig.RunAsync(corrected with { Format = format });
+
+        Assert.Contains(problem, Assert.IsType<UsageException>(refusal).Message, StringComparison.Ordinal);
+        Assert.Equal([1500], await _rig.AmountsOf(1));
+    }
+
     [Fact]
     public async Task The_first_file_does_not_send_a_row_that_a_correction_has_removed()
     {
