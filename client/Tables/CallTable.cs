@@ -47,8 +47,8 @@ internal sealed class CallTable : IDisposable
     /// <summary>How many rows <see cref="Check"/> has found.</summary>
     public long Count { get; private set; }
 
-    /// <summary>How many lines with text <see cref="Check"/> has skipped above the header.</summary>
-    public int TitleLines { get; private set; }
+    /// <summary>True if <see cref="Check"/> has skipped text above the header.</summary>
+    public bool HasTitle { get; private set; }
 
     /// <summary>The load whose rejected rows these are; null for a new table. <see cref="Check"/> finds it.</summary>
     public string? Origin { get; private set; }
@@ -111,7 +111,7 @@ internal sealed class CallTable : IDisposable
                 throw new TableException([
                     $"Line {line} looks like a row, but the header is in line {Map.Header.Line}. Move the header above all rows. If that line is a title, delete it.",
                 ]);
-            TitleLines += Math.Min(filled, 1);
+            HasTitle |= filled > 0;
         }
     }
 

@@ -164,10 +164,9 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
         ];
         var summary =
             $"{Rows(json.rows)}: {json.loaded:N0} loaded{string.Concat(others.Where(static one => one.Count > 0).Select(static one => $", {one.Count:N0} {one.Words}"))}.";
-        string[] title =
-            table.TitleLines > 0
-                ? [$"  The text above the header in line {table.Map.Header.Line} was skipped as a title."]
-                : [];
+        string[] title = table.HasTitle
+            ? [$"  The text above the header in line {table.Map.Header.Line} was skipped as a title."]
+            : [];
         return path is null
             ? CommandOutput.Done(
                 [summary, .. title, $"  Keep {progress.Path}. Without it, the same command runs every row again."],
@@ -176,8 +175,8 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
             : CommandOutput.Done(
                 [
                     summary,
-                    .. title,
                     .. shown,
+                    .. title,
                     $"{path} has the rows that are not loaded, with their reasons. Correct it, and load it with the same options and --apostrophes remove.",
                 ],
                 json
