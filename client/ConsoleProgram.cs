@@ -1,6 +1,7 @@
 using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Prompt;
@@ -156,15 +157,19 @@ internal sealed class ConsoleProgram
         // .NET has replaced the invalid bytes of the process's arguments. A script can still have this character.
         if (!isLine && arguments.FirstOrDefault(static word => word.Contains('\uFFFD')) is { } garbled)
             return [$"The argument '{garbled}' is not UTF-8."];
-        return TypingErrors
-            .Find(parse, arguments, _root)
-            .Concat(
-                parse.Errors.Select(error =>
+        string[] typing = [.. TypingErrors.Find(parse, arguments, _root)];
+        return typing.Concat(
+            parse
+                .Errors.Where(error =>
+                    error.SymbolResult is not OptionResult { Option.Name: var name }
+                    || !typing.Any(problem => problem.StartsWith($"{name} (", StringComparison.Ordinal))
+                )
+                .Select(error =>
                     error.Message.Split('\'', 3) is [_, var word, ..] // the messages quote the wrong word
                         ? error.Message + _root.Suggest(word, command)
                         : error.Message
                 )
-            );
+        );
     }
 
     private async Task<int> RefuseAsync(ParseResult parse, string[] lines)

@@ -34,11 +34,8 @@ internal static class CallCommand
         );
         return context.WithAction(command, async (parse, cancelled) =>
         {
-            var isNewKey = context.Options.TargetOf(parse) is { Folder: null, KeyPath: null };
-            if (parse.Has(id) && isNewKey)
-                throw new UsageException(
-                    "An id belongs to a key, and without --key or --config each start of the console has a new one. Start it with one of them."
-                );
+            if (parse.Has(id))
+                context.Options.RequireEarlierKey(parse);
             // A failure to connect says as little about earlier attempts with the id as a failure of the call.
             return await CallRetry.RunAsync(
                 parse.GetValue(id),

@@ -69,7 +69,13 @@ internal static class FailedWorkCommand
                     .Select(static work => work.Id)
                     .ToArrayAsync(cancelled);
             if (chosen is [])
-                return CommandOutput.Error(ExitCode.NotFound, "not-found", "No such work has failed.");
+                return CommandOutput.Error(
+                    ExitCode.NotFound,
+                    "not-found",
+                    parse.GetValue(method) is { } name
+                        ? $"No failed work has the method '{name}'. 'pbft grains failed list' shows the methods, such as Account.Receive."
+                        : "No work has failed."
+                );
             var path = discards ? FailedWorkRequest.DiscardPath : FailedWorkRequest.RetryPath;
             return Show(await new FailedWorkRequest(chosen).SendAsync(silo, path, cancelled), discards);
         });

@@ -31,6 +31,8 @@ internal sealed class GlobalOptions(TextWriter notices)
         $"How long to wait for f + 1 equal answers. By default {TimeLimits.Client.TotalSeconds}."
     );
 
+    private readonly HashSet<string> _createdKeys = [];
+
     /// <summary>
     /// The command line that opened the console's interactive prompt, if any. Its options apply to every command typed
     /// at that prompt.
@@ -73,8 +75,26 @@ internal sealed class GlobalOptions(TextWriter notices)
             }
         )
         {
-            OnKeyCreated = path => notices.WriteLine($"There was no file {path}, so it was created with a new key."),
+            OnKeyCreated = path =>
+            {
+                _createdKeys.Add(path);
+                notices.WriteLine($"There was no file {path}, so it was created with a new key.");
+            },
         };
+    }
+
+    /// <summary>Refuses a command about call ids if its key is new, as after a typing error in the key's path.</summary>
+    /// <exception cref="UsageException">No earlier call can have had this key.</exception>
+    public void RequireEarlierKey(ParseResult parse)
+    {
+        if (TargetOf(parse) is { Folder: null, KeyPath: null })
+            throw new UsageException(
+                "A call id belongs to a key, and without --key or --config each start of the console has a new one. Give one of them. 'pbft keys id FILE' makes a key."
+            );
+        if (ValueOf(parse, _key) is { } path && (!File.Exists(path) || _createdKeys.Contains(path)))
+            throw new UsageException(
+                $"A call id belongs to a key, and there was no key in {Path.GetFullPath(path)}. Under a new key, a repeated call would run again. Correct the path, or first make the key with 'pbft keys id FILE'."
+            );
     }
 
     /// <summary>

@@ -73,10 +73,8 @@ internal static class LoadCommand
                 IsDryRun = parse.GetValue(isDryRun),
                 ResendsInDoubt = parse.GetValue(resends),
             };
-            if (!load.IsDryRun && context.Options.TargetOf(parse) is { Folder: null, KeyPath: null })
-                throw new UsageException(
-                    "A load can be continued only with its key, and without --key or --config each start of the console has a new one. Give one of them. 'pbft keys id FILE' makes a key."
-                );
+            if (!load.IsDryRun)
+                context.Options.RequireEarlierKey(parse);
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
             var (known, cluster) = (await grains.DescribeAsync(cancelled), grains.Client.Cluster!);
             await context.OnAnsweredAsync();

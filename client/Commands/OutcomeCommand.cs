@@ -31,6 +31,8 @@ internal static class OutcomeCommand
             var (call, caller, onBehalf) = (parse.GetRequiredValue(id), parse.GetValue(client), parse.GetValue(user));
             if (member.HasFolder(parse) && !parse.GetValue(isOperator))
                 throw new UsageException("--folder names the silo that --operator asks. Give both, or neither.");
+            if (caller is null && !parse.GetValue(isOperator))
+                context.Options.RequireEarlierKey(parse);
             var outcome = parse.GetValue(isOperator)
                 ? await AskSiloAsync(member.SiloOf(parse), call, caller, onBehalf, cancelled)
                 : await (await context.ConnectToGrainsAsync(parse, cancelled)).ReadAsync<CallIdOutcome>(

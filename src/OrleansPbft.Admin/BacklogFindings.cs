@@ -44,7 +44,7 @@ internal static class BacklogFindings
                 "work-failed",
                 null,
                 $"One-way calls and stream items that have failed, and are kept: {kept}.",
-                "'pbft grains failed list' shows them with their errors. Remove the cause, and run 'pbft grains failed retry' (see 'pbft docs health failed-work')."
+                "'pbft grains failed list' shows them with their errors. Remove the cause, and run 'pbft grains failed retry --all' (see 'pbft docs health failed-work')."
             );
         }
 

@@ -156,7 +156,7 @@ public sealed class ProcessTests(SharedSilos silos)
     [Fact]
     public async Task Help_is_printed_without_starting_a_silo()
     {
-        await using var silo = ProgramProcess.Start("Silo", ["--help"]);
+        await using var silo = ProgramProcess.Start("Silo", ["--Pbft:Replicas=7", "--help"]);
 
         Assert.Equal(0, await silo.ExitAsync());
         Assert.Contains("--Pbft:Replicas=7", silo.Output, StringComparison.Ordinal);

@@ -9,6 +9,6 @@ internal sealed class InventedKeyGuard : ICallIdGuard
         throw new PbftOperationException(
             ExecutionStatus.Rejected,
             "A call id belongs to the key that signs the call. This client has a new key at each start, so a call that is repeated "
-                + "after a restart would execute again. Set PbftClientOptions.KeyFile. The call was not sent."
+                + "after a restart would execute again. This attempt was not sent, and no other will be until you set PbftClientOptions.KeyFile."
         );
 }

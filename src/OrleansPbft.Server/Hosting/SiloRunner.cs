@@ -25,7 +25,7 @@ internal static class SiloRunner
         bool isTerminal = false
     )
     {
-        if (arguments is ["--help"] or ["-h"] or ["-?"])
+        if (arguments.Any(static argument => argument is "--help" or "-h" or "-?"))
         {
             await output.WriteAsync(Help);
             return SiloExitCode.Done;

@@ -136,9 +136,11 @@ internal sealed class EndpointSettings
             var root = key.Split(':')[0];
             if (!KnownRoots.Contains(root, StringComparer.OrdinalIgnoreCase))
             {
-                Problems.Add(
-                    $"--{key} is not a setting of this program. Did you mean --{PbftOptions.Section}:{key}? --help lists more."
-                );
+                var path = key.Replace("__", ":", StringComparison.Ordinal).Split(':');
+                var isMisspelt =
+                    path is [var first, _, ..] && Spelling.Nearest(first, [PbftOptions.Section]) is not null;
+                var meant = string.Join(':', [PbftOptions.Section, .. isMisspelt ? path[1..] : path]);
+                Problems.Add($"--{key} is not a setting of this program. Did you mean --{meant}? --help lists more.");
             }
 
             if (equals >= 0)

@@ -27,6 +27,7 @@ public sealed class UserInputTests : IDisposable
     [InlineData("call Bill b Note hello \u2013id=7", "There is no option \u2013id=7. Did you mean '--id', with two")]
     [InlineData("put k ---if-version=0", "There is no option ---if-version=0. Did you mean '--if-version', with two")]
     [InlineData("get a --timeout 1,5", "--timeout ('1,5') must be a number, such as 1.5.")]
+    [InlineData("get a --timeout 5s", "--timeout ('5s') must be a number, such as 1.5.")]
     [InlineData("bench --duration 0,5", "--duration ('0,5') must be a number")]
     [InlineData("keys assemble --access 0", "--access ('0') must be Open or Listed.")]
     [InlineData("keys assemble --access Listed,Open", "--access ('Listed,Open') must be Open or Listed.")]
@@ -46,6 +47,24 @@ public sealed class UserInputTests : IDisposable
 
         Assert.Equal(ExitCode.Usage, run.ExitCode);
         Assert.StartsWith(problem, run.Errors, StringComparison.Ordinal);
+        Assert.DoesNotContain("System.", run.Errors, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("call Bill b Pay --id 7")]
+    [InlineData("grains outcome 7")]
+    [InlineData("grains load Bill Pay bills.csv --key-column id")]
+    public async Task A_command_about_call_ids_makes_no_key(string line)
+    {
+        var key = Path.Combine(Path.GetTempPath(), $"{Guid.NewGuid():N}.pem");
+
+        var mistyped = await ConsoleRun.OfAsync([.. line.Split(' '), "--key", key]);
+        var missing = await ConsoleRun.OfAsync(line.Split(' '));
+
+        Assert.Equal((ExitCode.Usage, ExitCode.Usage), (mistyped.ExitCode, missing.ExitCode));
+        Assert.Contains($"there was no key in {key}", mistyped.Errors, StringComparison.Ordinal);
+        Assert.Contains("without --key or --config", missing.Errors, StringComparison.Ordinal);
+        Assert.False(File.Exists(key));
     }
 
     [Theory]

@@ -163,6 +163,29 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
         Assert.Contains(problem, run.Errors, StringComparison.Ordinal);
     }
 
+    [Fact]
+    public async Task An_outcome_is_done_failed_or_not_recorded_and_asking_runs_nothing()
+    {
+        await cluster.RunAsync("call", "Till", "50", "Add", "5", "--id", "paid");
+        await cluster.RunAsync("call", "Till", "50", "Add", "-1", "--id", "refused");
+
+        foreach (
+            var (id, exitCode) in new[]
+            {
+                ("paid", ExitCode.Done),
+                ("refused", ExitCode.Failure),
+                ("other", ExitCode.NotFound),
+            }
+        )
+        {
+            var run = await cluster.RunAsync("grains", "outcome", id, "--json");
+            Assert.Equal(exitCode, run.ExitCode);
+            Assert.Empty(JsonFields.Problems("grains outcome", run.Json));
+        }
+
+        Assert.Equal([5], await AmountsOfAsync(50));
+    }
+
     /// <summary>The grains' assembly has no generated manifest, so that no other silo of this process runs them.</summary>
     private static void AddGrains(ISiloBuilder silo) =>
         silo.Services.Configure<TypeManifestOptions>(static manifest =>
@@ -217,6 +240,7 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
                     })
                     .AddPbftEndpoints(TestSilo.AnyPort);
             });
+            KeyFile.LoadOrCreate(PathOf("key.pem")).Dispose();
             Client = await PbftClient.ConnectAsync(new PbftClientOptions { Endpoints = [new(_silo.Address)] });
         }
 
