@@ -89,7 +89,7 @@ public sealed class ProjectedColumnTests : IAsyncDisposable
         new(nameof(Cell.Flag), true, static _ => false, [Plain, Default(true), Converted<string>]),
     ];
 
-    private readonly ProjectionHosts<Cells> _rig = new(typeof(ProjectedGrain));
+    private readonly Hosts _rig = new();
 
     /// <summary>The rows of an odd layout have a list and a shadow property, so Entity Framework writes them.</summary>
     public static MatrixTheoryData<string, int> Databases =>
@@ -125,7 +125,7 @@ public sealed class ProjectedColumnTests : IAsyncDisposable
         foreach (var round in (int[])[1, 2])
         {
             await grain.Fill(cases.Length, round);
-            var refused = await ProjectionHosts<Cells>.WaitAsync(projection);
+            var refused = await Hosts.WaitAsync(projection);
 
             var rows = _rig.Query(static database => database.Set<Cell>().ToDictionary(static row => row.Case));
             Assert.All(rows.Values, row => Assert.Equal(Describe(Create(row.Case)), Describe(row)));
@@ -182,6 +182,8 @@ public sealed class ProjectedColumnTests : IAsyncDisposable
         column.HasConversion(new ValueConverter<string, string>(static text => text.Trim(), static text => text));
 
     private sealed record Kind(string Property, object Harmless, Func<Random, object> Next, Column[] Columns);
+
+    private sealed class Hosts() : ProjectionHosts<Cells>(typeof(ProjectedGrain));
 
     private sealed class Uncached : IModelCacheKeyFactory
     {

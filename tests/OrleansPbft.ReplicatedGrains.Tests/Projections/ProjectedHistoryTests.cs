@@ -1,7 +1,5 @@
 using Microsoft.EntityFrameworkCore;
 using OrleansPbft.Testing;
-using OrleansPbft.Tests;
-using Hosts = OrleansPbft.ReplicatedGrains.Tests.ProjectionHosts<OrleansPbft.ReplicatedGrains.Tests.ProjectedHistoryTests.Deeds>;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
@@ -11,7 +9,7 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
 {
     private static readonly DateTimeOffset Start = new(2030, 1, 1, 0, 0, 0, TimeSpan.Zero);
 
-    private readonly Hosts _rig = new(typeof(KeptDeed));
+    private readonly Hosts _rig = new();
     private ReplicatedGrainTester _tester;
 
     public ProjectedHistoryTests()
@@ -243,6 +241,8 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
                     ),
             ]
         );
+
+    private sealed class Hosts() : ProjectionHosts<Deeds>(typeof(KeptDeed));
 
     internal sealed class Deeds(DbContextOptions<Deeds> options) : DbContext(options)
     {

@@ -12,14 +12,14 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>A new database, and processes that project the grains of a tester into it.</summary>
-internal class ProjectionHosts<TContext> : IAsyncDisposable
+internal abstract class ProjectionHosts<TContext> : IAsyncDisposable
     where TContext : DbContext
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-projection-");
     private readonly List<IHost> _hosts = [];
     private Action<DbContextOptionsBuilder>? _database;
 
-    public ProjectionHosts(Type grain)
+    protected ProjectionHosts(Type grain)
     {
         Client = Tester = new(grain);
         Tester.SignInAs("reports", "reader");

@@ -2,6 +2,7 @@ using System.Buffers;
 using Microsoft.Extensions.DependencyInjection;
 using Orleans.Serialization;
 using Orleans.Serialization.Buffers;
+using Orleans.Serialization.Codecs;
 using Orleans.Serialization.Serializers;
 using Orleans.Serialization.WireProtocol;
 
@@ -18,10 +19,9 @@ public sealed class OrdinaryCallTests
             .AddSingleton<IGeneralizedCodec, OwnCodec>()
             .AddPbftSerializer()
             .BuildServiceProvider();
-        var codecs = services.GetRequiredService<CodecProvider>();
 
-        Assert.IsType<OwnCodec>(codecs.GetCodec(typeof(OwnException)));
-        Assert.IsType<ExceptionCodec>(codecs.GetCodec(typeof(OtherException)));
+        Assert.IsType<OwnCodec>(CodecOf(services, typeof(OwnException)));
+        Assert.IsType<ExceptionCodec>(CodecOf(services, typeof(OtherException)));
     }
 
     [Fact]
@@ -34,11 +34,13 @@ public sealed class OrdinaryCallTests
             .AddSingleton<IGeneralizedCodec, OwnCodec>()
             .BuildServiceProvider();
 
-        Assert.IsType<OrleansFallbackCodec>(
-            without.GetRequiredService<CodecProvider>().GetCodec(typeof(OrleansRouteTests.Location))
-        );
-        Assert.IsType<OwnCodec>(with.GetRequiredService<CodecProvider>().GetCodec(typeof(OrleansRouteTests.Location)));
+        Assert.IsType<OrleansFallbackCodec>(CodecOf(without, typeof(OrleansRouteTests.Location)));
+        Assert.IsType<OwnCodec>(CodecOf(with, typeof(OrleansRouteTests.Location)));
     }
+
+    /// <summary>The generic overload would wrap the codec.</summary>
+    private static IFieldCodec CodecOf(ServiceProvider services, Type type) =>
+        services.GetRequiredService<CodecProvider>().GetCodec(type);
 
     private sealed class OwnException : Exception;
 

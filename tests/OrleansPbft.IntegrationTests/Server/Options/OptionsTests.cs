@@ -365,6 +365,20 @@ public sealed class OptionsTests
         Assert.Contains($"* {named} is not a setting. Remove it, or", $"{errors}", StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("--Replicas=7")]
+    [InlineData("--Pbft__Replicas=7")]
+    [InlineData("--Pbtf:Replicas=7")]
+    public async Task A_setting_outside_its_section_is_refused_with_its_right_name(string argument)
+    {
+        using StringWriter output = new(),
+            errors = new();
+
+        await SiloRunner.RunAsync([argument], configure: null, output, errors);
+
+        Assert.Contains("Did you mean --Pbft:Replicas?", $"{errors}", StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task The_settings_of_an_environment_are_refused_if_they_are_not_UTF_8()
     {
