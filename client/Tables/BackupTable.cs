@@ -11,7 +11,6 @@ namespace OrleansPbft.ClientConsole.Tables;
 /// <summary>Writes the states of one grain type in a backup as a table. The bytes depend only on the backup.</summary>
 internal static class BackupTable
 {
-    private const string SchemaPrefix = "~schema/";
     private const int ProgressEveryRows = 10_000;
 
     /// <exception cref="InvalidDataException">The backup is damaged or forged.</exception>
@@ -33,7 +32,7 @@ internal static class BackupTable
             throw new TableException([
                 $"The backup has no schema of a grain type '{ErrorText.Abridge(grain)}'.{Spelling.Question(grain, types)} It has: {string.Join(", ", types.DefaultIfEmpty("none"))}.",
             ]);
-        var schema = ReadValues(exported, SchemaPrefix + grain).Single().Value.GetString()!;
+        var schema = ReadValues(exported, SchemaLine.RowPrefix + grain).Single().Value.GetString()!;
         using var writer = TableWriter.ToStream(output, separator);
         var (table, rows) = (new StateTable(SchemaLine.Parse(schema).Single(), writer), 0L);
         foreach (var (key, record) in ReadValues(exported, $"{grain}/"))
@@ -68,9 +67,9 @@ internal static class BackupTable
                 return;
             var isPart = row.KeySpan is [ServiceState.FurtherPart, _, ..];
             var key = Encoding.UTF8.GetString(isPart ? row.KeySpan[1..^1] : row.KeySpan);
-            if (!isPart && key.StartsWith(SchemaPrefix, StringComparison.Ordinal))
-                types.Add(key[SchemaPrefix.Length..]);
-            if (key == SchemaPrefix + grain || key.StartsWith($"{grain}/", StringComparison.Ordinal))
+            if (!isPart && key.StartsWith(SchemaLine.RowPrefix, StringComparison.Ordinal))
+                types.Add(key[SchemaLine.RowPrefix.Length..]);
+            if (key == SchemaLine.RowPrefix + grain || key.StartsWith($"{grain}/", StringComparison.Ordinal))
                 lines.Write(service, row);
         });
         lines.Complete();

@@ -11,6 +11,9 @@ namespace OrleansPbft.Client;
 /// <param name="key">The name, id or position by which stored data refers to this line.</param>
 internal sealed class SchemaLine(SchemaKind kind, string key)
 {
+    /// <summary>Precedes the name of a grain type in the key of its stored schema.</summary>
+    public const string RowPrefix = "~schema/";
+
     /// <summary>Marks a default that no call has needed yet, or whose constructor fails in a synthetic call.</summary>
     public const string UnknownDefault = "unknown";
 

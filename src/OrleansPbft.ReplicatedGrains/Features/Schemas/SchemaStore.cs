@@ -54,7 +54,7 @@ internal sealed record SchemaUpdate(
 /// </remarks>
 internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
 {
-    public const string Prefix = "~schema/";
+    public const string Prefix = SchemaLine.RowPrefix;
 
     /// <summary>For each grain type, when an update has last had <see cref="SchemaUpdate.ChangesReaders"/>.</summary>
     public const string ChangesPrefix = "~schema-change/";

@@ -67,7 +67,7 @@ internal sealed class HostileOrganisation
             ["Grains/ListIndexes"] = () => Encode(GrainCall.ListIndexes(Grain)),
             ["Grains/ListUnindexedKeys"] = () => Encode(GrainCall.ListUnindexedKeys(Grain, Index, null, limit: 10)),
             ["Grains/GetMigrationStatus"] = () => Encode(GrainCall.GetMigrationStatus(Grain, after: null)),
-            ["Grains/GetOutcome"] = () => Encode(GrainCall.GetOutcome("id", Owner())),
+            ["Grains/GetOutcome"] = () => Encode(GrainCall.GetOutcome("id")),
             ["Grains/GetSchema"] = () => Encode(GrainCall.GetSchema(Grain)),
             ["Grains/ListStates"] = () => Encode(GrainCall.ListStates(Grain, after: null, limit: 10)),
             ["Grains/FindStates"] = () => Encode(GrainCall.FindStates(Grain, Index, RangeQuery.All, null, 10, false)),
