@@ -24,6 +24,11 @@ internal static class LoadCommand
         );
         var decimals = command.AddOption<string?>("--decimal", "point|comma", "The sign before the decimals.");
         var dates = command.AddOption<string?>("--date-format", "pattern", "The form of dates, such as d/M/yyyy.");
+        var firstYear = command.AddOption<int?>(
+            "--first-year",
+            "year",
+            "The earliest year that two digits can mean. With 1950, 49 is 2049."
+        );
         var zone = command.AddOption<string?>(
             "--time-zone",
             "name",
@@ -58,6 +63,9 @@ internal static class LoadCommand
                 IgnoredColumns = parse.GetValue(ignored) ?? [],
                 HasDecimalComma = parse.GetValue(decimals) is { } sign ? sign is "comma" : null,
                 DateFormat = parse.GetValue(dates) is { } pattern ? RequireWholeDate(pattern) : null,
+                FirstYear = parse.GetValue(firstYear) is < 1 or > 9900
+                    ? throw new UsageException("--first-year must be a year, such as 1950.")
+                    : parse.GetValue(firstYear),
                 TimeZone = parse.GetValue(zone) is { } name ? FindZone(name) : null,
                 RemovesApostrophes = parse.GetValue(apostrophes) is { } choice ? choice is "remove" : null,
                 NullWord = parse.GetValue(nullWord),

@@ -10,6 +10,9 @@ internal sealed record TableFormat(string KeyColumn)
     /// <summary>A pattern of .NET, such as <c>d/M/yyyy</c>.</summary>
     public string? DateFormat { get; init; }
 
+    /// <summary>The first of the hundred years that <c>yy</c> can mean.</summary>
+    public int? FirstYear { get; init; }
+
     public TimeZoneInfo? TimeZone { get; init; }
 
     public bool? RemovesApostrophes { get; init; }
@@ -33,6 +36,7 @@ internal sealed record TableFormat(string KeyColumn)
                 Column.Normalize(KeyColumn),
                 $"{HasDecimalComma}",
                 DateFormat,
+                $"{FirstYear}",
                 TimeZone?.Id,
                 $"{RemovesApostrophes}",
                 NullWord,

@@ -26,6 +26,11 @@ internal sealed partial class TimeParser(TableFormat format)
     private static readonly string[] MonthFirst = ["M/d/yyyy", "M-d-yyyy"]; // no country writes this order with dots
     private static readonly string[] Clocks = ["H:mm:ss", "H:mm", "h:mm:sstt", "h:mmtt"];
 
+    private readonly DateTimeFormatInfo _years = new()
+    {
+        Calendar = new GregorianCalendar { TwoDigitYearMax = (format.FirstYear ?? 2000) + 99 },
+    };
+
     public static bool Reads(string type) =>
         type
             is "dateonly"
@@ -87,7 +92,8 @@ internal sealed partial class TimeParser(TableFormat format)
     private DateOnly ParseDate(string text)
     {
         if (format.DateFormat is { } pattern)
-            return TryParseDate(text, pattern, "yyyy-MM-dd")
+            return TryParseDate(text, "yyyy-MM-dd")
+                ?? TryParseWithCentury(text, pattern)
                 ?? throw new FormatException($"is not a date of the form {pattern}.");
         if (TryParseDate(text, Unambiguous) is { } date)
             return date;
@@ -99,9 +105,14 @@ internal sealed partial class TimeParser(TableFormat format)
             : dayFirst
                 ?? monthFirst
                 ?? throw new FormatException(
-                    "is not a date such as 2026-12-31. For another form, give its pattern, as in --date-format d/M/yy."
+                    "is not a date such as 2026-12-31. For another form, give its pattern, as in --date-format d/M/yy --first-year 1950."
                 );
     }
+
+    private DateOnly? TryParseWithCentury(string text, string pattern) =>
+        !DateOnly.TryParseExact(text, pattern, _years, DateTimeStyles.None, out var date) ? null
+        : format.FirstYear is not null || pattern.Contains("yyy", StringComparison.Ordinal) ? date
+        : throw new FormatException("has no century. Give --first-year, the earliest year that two digits can mean.");
 
     private DateTimeOffset Locate(DateTime local, string zone)
     {

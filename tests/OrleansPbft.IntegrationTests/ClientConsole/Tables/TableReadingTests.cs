@@ -83,6 +83,17 @@ public sealed class TableReadingTests : IDisposable
     }
 
     [Fact]
+    public void A_year_of_two_digits_gets_its_century_only_from_the_user()
+    {
+        Assert.Equal("1955-04-03", Parse(firstYear: 1955));
+        Assert.Equal("2055-04-03", Parse(firstYear: 1956));
+        Assert.Contains("--first-year", Assert.Throws<FormatException>(() => Parse(firstYear: null)).Message);
+
+        static string Parse(int? firstYear) =>
+            new TimeParser(new("key") { DateFormat = "d/M/yy", FirstYear = firstYear }).Parse("03/04/55", "dateonly");
+    }
+
+    [Fact]
     public async Task Options_settle_the_ambiguous_cells()
     {
         var path = _rig.Write(
@@ -92,6 +103,7 @@ public sealed class TableReadingTests : IDisposable
         {
             HasDecimalComma = true,
             DateFormat = "d/M/yy",
+            FirstYear = 1950,
             TimeZone = TimeZoneInfo.CreateCustomTimeZone("East", TimeSpan.FromHours(5.5), null, null),
             RemovesApostrophes = false,
             NullWord = "NULL",
