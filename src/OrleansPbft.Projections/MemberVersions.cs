@@ -58,6 +58,10 @@ internal static class MemberVersions
 
     private static (string Status, string? Value)? Find(HistoryChange change, string member)
     {
+        // A durable collection may have the name of a field.
+        if (change.Key is not null || change.Kind == HistoryChangeKind.Cleared)
+            return null;
+
         // Another derived class need not have the member. If it has, a later change sets it.
         if (
             change.Name.EndsWith($".{MemberSet.Discriminator}", StringComparison.Ordinal)

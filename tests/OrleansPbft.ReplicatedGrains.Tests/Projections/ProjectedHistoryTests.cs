@@ -1,4 +1,5 @@
 using Microsoft.EntityFrameworkCore;
+using Microsoft.Extensions.DependencyInjection;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -98,22 +99,49 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
     {
         await DeedOf("called").Give("ann");
         await DeedOf("quiet").Give("ann");
+        await DeedOf("gone").Give("ann");
+        await DeedOf("announced").Give("ann");
         NextDay();
         Upgrade<Deed>();
         await DeedOf("called").Give("bob");
         await DeedOf("new").Give("bob");
+        await DeedOf("gone").Delete();
         NextDay();
         Upgrade<KeptDeed>();
         await DeedOf("called").Price(1);
         NextDay();
         await DeedOf("called").Give("cy");
 
-        await StartAsync("SQLite");
+        var projection = await StartAsync("SQLite");
+        await DeedOf("announced").Announce(); // an entry that changes no stored value
+        Assert.Equal(0, await Hosts.WaitAsync(projection));
 
         Assert.Equal(["unknown", "unknown", "unknown", "cy"], HoldersOf("called", days: 4));
-        Assert.Equal(["unknown", "unknown"], HoldersOf("quiet", days: 2));
-        Assert.Equal(["unknown", "unknown"], HoldersOf("new", days: 2));
+        Assert.All(["quiet", "new", "gone", "announced"], key =>
+            Assert.Equal(["unknown", "unknown"], HoldersOf(key, days: 2))
+        );
         Assert.False(_rig.Query(static database => database.Moves.First(row => row.Number == 2).IsComplete));
+    }
+
+    [Fact]
+    public async Task A_collection_changes_no_version_of_a_field_with_its_name()
+    {
+        _rig.Client = _tester = new(typeof(Pledge)) { Time = Start };
+        _tester.SignInAs("reports", "reader");
+        var pledge = _tester.GetGrain<IProjectedPledge>("a");
+        await pledge.Give("ann");
+        NextDay();
+        await pledge.Note("bob");
+        NextDay();
+        await pledge.ClearNotes();
+        await _rig.UseAsync("SQLite");
+
+        var projection = await _rig.StartHostAsync(static builder =>
+            builder.From<IProjectedPledge>().MapVersions<HolderRow>("holder")
+        );
+
+        Assert.Equal(0, await Hosts.WaitAsync(projection));
+        Assert.Equal(["ann", "ann", "ann"], HoldersOf("a", days: 3));
     }
 
     [Theory]
@@ -281,6 +309,12 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
             return Task.CompletedTask;
         }
 
+        public Task Announce()
+        {
+            Publish(new Announced(State.Holder));
+            return Task.CompletedTask;
+        }
+
         public Task Forget()
         {
             EraseHistory();
@@ -290,6 +324,26 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
         public Task Delete()
         {
             DeleteGrain();
+            return Task.CompletedTask;
+        }
+    }
+
+    internal sealed record Announced(string? Holder);
+
+    [KeepHistory, AllowRead(GrainData.Changes | GrainData.History, Roles = "reader")]
+    internal sealed class Pledge([FromKeyedServices("holder")] IReplicatedDictionary<int, string> notes)
+        : ReplicatedGrain,
+            IProjectedPledge
+    {
+        private string? _holder;
+
+        public Task Give(string holder) => Task.FromResult(_holder = holder);
+
+        public Task Note(string text) => Task.FromResult(notes[notes.Count] = $"{_holder}: {text}");
+
+        public Task ClearNotes()
+        {
+            notes.Clear();
             return Task.CompletedTask;
         }
     }
@@ -312,7 +366,18 @@ public interface IProjectedDeed : IReplicatedGrain, IGrainWithStringKey
 
     Task Sell(string holder, int price);
 
+    Task Announce();
+
     Task Forget();
 
     Task Delete();
+}
+
+public interface IProjectedPledge : IReplicatedGrain, IGrainWithStringKey
+{
+    Task Give(string holder);
+
+    Task Note(string text);
+
+    Task ClearNotes();
 }

@@ -69,10 +69,11 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             var key = change.Key;
             if (Invalidates(key))
                 return new([], _log.Latest, IsExpired: true);
-            if (Locate(key) is { } location && listed.Add(key))
+            for (var location = Locate(key); location is not null && listed.Add(location.Text); )
             {
                 GrainMeter.Charge(GrainPrices.StepsPerLookup);
-                Add(page, location, transaction.State.FindBytes(key));
+                Add(page, location, transaction.State.FindBytes(location.Text));
+                location = FindEndAfter(location);
             }
 
             if (IsFull(page))
@@ -96,7 +97,12 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
             {
                 GrainMeter.ChargeLoaded(stored.Length);
                 if (Locate(key) is { } location)
+                {
                     Add(page, location, stored);
+                    if (FindEndAfter(location) is { } end && !transaction.State.Contains(end.Text))
+                        Add(page, end, stored: null);
+                }
+
                 if (IsFull(page))
                     return new(page.Bytes.WrittenSpan.ToArray(), Next: key);
             }
@@ -136,7 +142,9 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     }
 
     /// <summary>Finds the stored value of a source at a location, given the result of <see cref="Open"/>.</summary>
-    /// <returns>Null if there is no value. Empty for a state whose default the grain has not stored.</returns>
+    /// <returns>
+    /// Null if there is no value. Empty for a state whose default the grain has not stored, and for the end of a history.
+    /// </returns>
     private static ReadOnlyMemory<byte>? FindMember(
         ValueSource source,
         GrainRecord? record,
@@ -145,6 +153,8 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     {
         if (record is null)
             return stored;
+        if (source.IsHistory)
+            return ReadOnlyMemory<byte>.Empty;
         if (source.Collection is not null || stored is null)
             return null;
         return record.FindState(source.Member)
@@ -160,6 +170,17 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
     private HistoryFeed HistoryOf(ValueSource source) =>
         _histories.GetValueOrDefault(source.Grain) ?? (_histories[source.Grain] = new(transaction, source.Grain));
 
+    /// <summary>
+    /// For the newest entry of a history, returns the location of the grain's record, which stands for the history's end.
+    /// An entry can move that end without changing the record, and the end outlasts a deleted record.
+    /// </summary>
+    private ValueLocation? FindEndAfter(ValueLocation location) =>
+        location is { Collection: ValueLocation.History, IsClearing: false }
+        && Array.Find(sources, source => source.Versioned is [_, ..] && source.Includes(location)) is { } versioned
+        && HistoryOf(versioned).IsNewest(location)
+            ? ValueLocation.Parse($"{location.Grain}")
+            : null;
+
     private bool Includes(ValueSource source, ValueLocation location) =>
         source.Includes(location)
         || (location.Collection is null && location.Grain.Name == source.Grain.Name && ReadsRecords(source));
@@ -173,8 +194,10 @@ internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sour
         if (
             sources is not [var source]
             || !PrefixesOf(source).Any(prefix => key.StartsWith(prefix, StringComparison.Ordinal))
-            || transaction.State.FindBytes(key) is not { } stored
         )
+            return default;
+        var isEnd = source.IsHistory && !HistoryStore.IsEntry(key);
+        if ((isEnd ? ReadOnlyMemory<byte>.Empty : transaction.State.FindBytes(key)) is not { } stored)
             return default;
         GrainMeter.ChargeLoaded(stored.Length);
         if (Locate(key) is not { } location)

@@ -53,17 +53,24 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
         return new(grain, Facet: null) { Versioned = members };
     }
 
-    /// <summary>Gets the <see cref="FedEntry"/> at the key of an entry, or at that of a grain that exists.</summary>
+    /// <summary>Gets the <see cref="FedEntry"/> at the key of an entry, or at that of a grain's record.</summary>
     public FeedValue Read(ValueLocation location, ReadOnlyMemory<byte> stored)
     {
         GrainMeter.Charge(2 * GrainPrices.StepsPerLookup);
         var history = new HistoryStore(_state, location.Grain);
-        var found = location.Collection is null ? ReadEnd(history) : ReadEntry(history, location, stored);
+        var found = location.Collection is null ? ReadEnd(history, location) : ReadEntry(history, location, stored);
         if (found is null)
             return default;
         var json = HistoryJson.Encode(found);
         GrainMeter.ChargeEncoded(json.Length);
         return new(json, Digest: json.Length > StateView.PartBytes ? Digest.Of(json).ToHex() : null);
+    }
+
+    /// <summary>True for the location of the last entry of a history.</summary>
+    public bool IsNewest(ValueLocation entry)
+    {
+        GrainMeter.Charge(GrainPrices.StepsPerLookup);
+        return HistoryStore.NumberIn(entry.Text) == new HistoryStore(_state, entry.Grain).Header.Last;
     }
 
     /// <summary>Gets the value of <see cref="HorizonKey"/>, which is the latest time if no entry is left.</summary>
@@ -131,9 +138,14 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
         );
     }
 
-    /// <returns>Null if the history is up to date.</returns>
-    private FedEntry? ReadEnd(HistoryStore history) =>
-        history.Header is var header && header.First <= header.Last && header.Period == Periods.Of(grain)
-            ? null
-            : new(header.Last + 1, FollowsGap: true, BeginsGrain: false, Previous: TimeOf(history.Find(header.Last)));
+    /// <returns>Null if the history is up to date, or if there is neither an entry nor a grain.</returns>
+    private FedEntry? ReadEnd(HistoryStore history, ValueLocation record)
+    {
+        var header = history.Header;
+        var endsWithGap =
+            header.First <= header.Last ? header.Period != Periods.Of(grain) : _state.Contains(record.Text);
+        return endsWithGap
+            ? new(header.Last + 1, FollowsGap: true, BeginsGrain: false, Previous: TimeOf(history.Find(header.Last)))
+            : null;
+    }
 }
