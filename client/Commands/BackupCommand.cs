@@ -52,11 +52,7 @@ internal static class BackupCommand
             var (file, trusted) = (parse.GetRequiredValue(backup), parse.GetValue(cluster));
             var known = trusted is null ? null : await ClusterInfo.LoadAsync(trusted.FullName, cancelled);
             var summary = BackupFiles.Verify(file.FullName, context.Io);
-            var output = Describe(summary, file);
-            if (summary.Cluster is null)
-                output = output.WithLine(
-                    "One process has made all these signatures. They show that the file is intact, and not that independent members agree."
-                );
+            var output = WithSigners(Describe(summary, file), summary);
             if (known is null)
                 return output.WithLine("The backup is valid. Compare the cluster's id with yours, or give --cluster.");
             if (known.Id != summary.ClusterId)
@@ -120,6 +116,14 @@ internal static class BackupCommand
 
     private static Argument<FileInfo> AddBackup(Command command) =>
         command.AddArgument<FileInfo>("backup", "A file that 'backup' made.");
+
+    /// <summary>Adds what the signatures of a local cluster do not prove.</summary>
+    public static CommandOutput WithSigners(CommandOutput output, BackupSummary summary) =>
+        summary.Cluster is not null
+            ? output
+            : output.WithLine(
+                "One process has made all these signatures. They show that the file is intact, and not that independent members agree."
+            );
 
     internal static CommandOutput Describe(BackupSummary summary, FileInfo file, params object[] more)
     {

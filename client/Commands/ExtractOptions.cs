@@ -53,6 +53,7 @@ internal sealed class ExtractOptions(CommandContext context, Command command)
             .WithLine(
                 $"{file?.ToString() ?? "The table"}: {rows:N0} grains of the type {grain}, with the SHA-256 {sha256}"
             );
+        output = BackupCommand.WithSigners(output, summary);
         if (file is not null)
             return output;
         await io.Errors.WriteLineAsync(output.Text, CancellationToken.None);

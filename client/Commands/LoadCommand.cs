@@ -111,7 +111,7 @@ internal static class LoadCommand
         { }
 
         throw new UsageException(
-            "--date-format needs d for the day, M for the month and yyyy or yy for the year, as in d/M/yyyy. Leave out the time."
+            "--date-format needs d for the day, M for the month and yyyy or yy for the year, in this letter case, as in d/M/yyyy or M/d/yyyy. Leave out the time."
         );
     }
 

@@ -62,7 +62,7 @@ internal sealed class InheritanceOptions(Command command)
                 keys.Key switch
                 {
                     EarlierKeyStatus.Inherited =>
-                        $"Inherited: old keys that can no longer call or read {count}. Their one-way calls and subscriptions keep their rights. To prevent that for a key, add --leave-out-key ID.",
+                        $"Inherited: old keys that can no longer call or read {count}. A member may allow them again. Their one-way calls and subscriptions keep their rights. To prevent that for a key, add --leave-out-key ID.",
                     EarlierKeyStatus.LeftOut => $"Not inherited: old keys that you have left out {count}.",
                     _ =>
                         $"Not inherited: old keys whose revocation may have been lost {count}. Their one-way calls and subscriptions LOSE THEIR RIGHTS at the start. For each key that was not revoked, add --inherit-key ID. See {KeyInheritance.Manual}.",

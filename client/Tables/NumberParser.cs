@@ -105,7 +105,9 @@ internal sealed partial class NumberParser(bool? hasDecimalComma, char separator
     {
         if (hasDecimalComma is { } comma)
             return Read(text, comma ? ',' : '.')
-                ?? throw new FormatException($"is not a number with a decimal {(comma ? "comma" : "point")}.");
+                ?? throw new FormatException(
+                    $"is not a number with a decimal {(comma ? "comma" : "point")}, and without a currency or brackets."
+                );
         var (withPoint, withComma) = (Read(text, '.'), text.AsSpan().ContainsAny('.', ',') ? Read(text, ',') : null);
         if (withPoint is not null && withComma is not null)
         {

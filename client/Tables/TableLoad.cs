@@ -119,7 +119,12 @@ internal sealed record TableLoad(string Grain, string Method, string File, Table
 
         throw new TableException([
             $"{progress.Path} {problem}",
-            $"Of that load's {Rows(bound.Rows)}, {done:N0} are loaded and {sent:N0} in doubt. For a new load, which runs every row, delete the progress file, or give another as --progress.",
+            $"Of that load's {Rows(bound.Rows)}, {done:N0} are loaded and {sent:N0} in doubt. "
+                + (
+                    origin is null
+                        ? "For a new load, which runs every row, delete the progress file, or give another as --progress."
+                        : $"To load these rows as a new table, keep the progress file, and save them under another name without the columns {RejectedFile.RowColumn} and $reason."
+                ),
         ]);
     }
 

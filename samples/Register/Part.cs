@@ -57,7 +57,9 @@ public sealed class Part : ReplicatedGrain, IPart
         if (_holder is not null)
             throw new InvalidOperationException($"{Key} is in the register already.");
         if (model.Length is 0 or > MaxModelLength || price < 0)
-            throw new ArgumentException($"A part needs a model of 1 to {MaxModelLength} characters, and a price from 0.");
+            throw new ArgumentException(
+                $"A part needs a model of 1 to {MaxModelLength} characters, and a price from 0."
+            );
         (_holder, Model, Price, MadeOn) = ($"@{CallerDomain}", model, price, madeOn);
         return Task.CompletedTask;
     }
@@ -67,6 +69,11 @@ public sealed class Part : ReplicatedGrain, IPart
     {
         if (_holder is null || Organisation != $"@{CallerDomain}")
             throw new UnauthorizedAccessException($"Your organisation does not hold {Key}.");
+        if (
+            recipient.IndexOf('@', StringComparison.Ordinal) is < 0
+            || (recipient[0] != '@' && OrganisationOf(recipient) != Organisation)
+        )
+            throw new ArgumentException($"Name an organisation, such as @rail, or a colleague at {Organisation}.");
         if (!(recipient is ['@', .. var domain] ? DomainExists(domain) : NameExists(recipient)))
             throw new ArgumentException($"There is no {recipient}.");
         Moved moved = new(Key, _holder, recipient);

@@ -184,6 +184,7 @@ internal sealed class LifecycleRun : IAsyncDisposable
         await AssertUnderWayAsync([Feature.Reminder, .. Readers]);
         await DisconnectAsync();
         await _consortium.ImportAsync();
+        await _projector.ReleaseTablesAsync();
 
         Model = Model.GiveUp(Feature.SubscribingClient, [.. _records.Received]);
         foreach (var shop in Model.ShopKeys)

@@ -38,6 +38,15 @@ internal sealed class Projector(string path, Gate gate, Action<string> log) : Db
         _host = null;
     }
 
+    /// <summary>Lets another cluster take the tables, as the manual says to do after an import.</summary>
+    public async Task ReleaseTablesAsync()
+    {
+        await using Reports database = new(
+            new DbContextOptionsBuilder<Reports>().UseSqlite($"Data Source={path};Pooling=False").Options
+        );
+        await database.Positions.ExecuteDeleteAsync();
+    }
+
     public async Task WaitUntilCurrentAsync()
     {
         var refused = await _host!.Services.GetRequiredService<Projection<Reports>>().WaitUntilCurrentAsync().InTime();

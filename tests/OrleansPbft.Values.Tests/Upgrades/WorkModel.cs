@@ -22,6 +22,11 @@ internal sealed record Piece(WorkKind Kind, string Text, string Receiver, string
 
     public bool CallsFragile => Text.EndsWith(".call", StringComparison.Ordinal) && Receiver != WorkVersion.Fragile;
 
+    public bool Queries => Text.EndsWith(".query", StringComparison.Ordinal);
+
+    /// <summary>True if both need the fragile grain, or both the index that may lack it.</summary>
+    public bool NeedsSameAs(Piece other) => (CallsFragile && other.CallsFragile) || (Queries && other.Queries);
+
     /// <summary>What its receiver logs.</summary>
     public string Entry => $"{Text} {Kind}{(Kind == WorkKind.AuthorizedOneWay ? $" {WorkCluster.NameOf(Silo)}" : "")}";
 
@@ -62,8 +67,8 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
             piece.WasForbidden |= IsRevoked(piece);
         foreach (var piece in Waiting)
             piece.MayBeOvertaken |=
-                piece.CallsFragile
-                && (cluster.Version.IsBroken || FindEarlier(piece, static other => other.MayBeOvertaken) is not null);
+                (cluster.Version.IsBroken && (piece.CallsFragile || (piece.Queries && cluster.Version.Index > 0)))
+                || FindEarlier(piece, other => other.MayBeOvertaken && piece.NeedsSameAs(other)) is not null;
         foreach (var line in lines)
         {
             if (ReceiverKey().Match(line) is not { Success: true, Groups: [_, { Value: var receiver }] })
@@ -96,11 +101,9 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
                 : piece.Due > cluster.Now ? "its time"
                 : IsBlocked(piece.Receiver) ? "its grain's migration"
                 : cluster.Version.IsBroken && piece.CallsFragile ? "another grain's migration"
-                : cluster.Version is { IsBroken: true, Index: > 0 }
-                && piece.Text.EndsWith(".query", StringComparison.Ordinal)
-                    ? "a grain that its index lacks"
+                : cluster.Version is { IsBroken: true, Index: > 0 } && piece.Queries ? "a grain that its index lacks"
                 : !IsReadable(piece) && !(IsGivenUp(piece) && Checked.Contains(piece)) ? "its method"
-                : FindEarlier(piece, other => !IsReadable(other) || !other.MayBeOvertaken || piece.CallsFragile)
+                : FindEarlier(piece, other => !IsReadable(other) || !other.MayBeOvertaken || piece.NeedsSameAs(other))
                     is not null
                     ? "earlier work"
                 : null;
@@ -122,7 +125,7 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
             )
         );
         Assert.True(piece is not null, $"{receiver} has got ({entry}), which was not waiting.");
-        var earlier = FindEarlier(piece, other => !other.MayBeOvertaken || (piece.CallsFragile && !isError));
+        var earlier = FindEarlier(piece, other => !other.MayBeOvertaken || (piece.NeedsSameAs(other) && !isError));
         Assert.True(earlier is null, $"{piece} has overtaken {earlier}.");
         if (FindEarlier(piece, static _ => true) is not null)
             occurred.Add($"{piece.Kind} overtakes held work");
