@@ -34,7 +34,10 @@ internal static class BackupTable
             ]);
         var schema = ReadValues(exported, SchemaLine.RowPrefix + grain).Single().Value.GetString()!;
         using var writer = TableWriter.ToStream(output, separator);
-        var (table, rows) = (new StateTable(SchemaLine.Parse(schema).Single(), writer), 0L);
+        var (table, rows) = (
+            new StateTable(SchemaLine.Parse(schema).Single(), writer) { IsOfStoredRecords = true },
+            0L
+        );
         foreach (var (key, record) in ReadValues(exported, $"{grain}/"))
         {
             cancellationToken.ThrowIfCancellationRequested();

@@ -107,16 +107,19 @@ internal sealed class CellParser(TableFormat format, char separator)
     private static string ParseGuid(string text) =>
         Guid.TryParse(text, out var guid) ? $"{guid}" : throw new FormatException("is not a Guid.");
 
-    private static string ParseEnum(SchemaLine definition, string text)
+    private string ParseEnum(SchemaLine definition, string text)
     {
         var names = definition.All(SchemaKind.Value).Select(static value => value.Key).ToArray();
         if (names.Contains(text))
             return text;
-        if (definition.Kind == SchemaKind.Enum)
-            return Find(text);
-        // A combination with an unnamed bit, or with no bit, is written as its number.
-        return Int128.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var bits)
-            ? bits.ToString(CultureInfo.InvariantCulture)
+        // A value without a name is written as its number. In a table of other origin, only flags may be a number.
+        if (
+            (definition.Kind != SchemaKind.Enum || format.RemovesApostrophes == true)
+            && Int128.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var number)
+        )
+            return number.ToString(CultureInfo.InvariantCulture);
+        return definition.Kind == SchemaKind.Enum
+            ? Find(text)
             : string.Join(", ", text.Split(',', StringSplitOptions.TrimEntries).Select(Find));
 
         string Find(string word) =>

@@ -58,6 +58,9 @@ internal sealed class StateTable
         writer.EndRow();
     }
 
+    /// <summary>True if the records have the defaults of the states that were never written. The replicas' answers lack them.</summary>
+    public bool IsOfStoredRecords { get; init; }
+
     /// <summary>Writes a grain's row, or notes why <see cref="RequireComplete"/> must fail.</summary>
     public void Write(string key, JsonElement record)
     {
@@ -106,13 +109,18 @@ internal sealed class StateTable
             record.TryGetProperty(_fields.Key, out var stored) ? stored : NoFields,
             _fields.Type!
         )!;
-        return
-        [
-            .. _members.Select(member => fields[member.Json]),
-            .. _states.Select(state =>
-                record.TryGetProperty(state.Key, out var value) ? _names.Apply(value, state.Type!) : null
-            ),
-        ];
+        return [.. _members.Select(member => fields[member.Json]), .. _states.Select(state => ValueOf(state, record))];
+    }
+
+    private JsonNode? ValueOf(SchemaLine state, JsonElement record)
+    {
+        foreach (var prefix in (string[])["", GrainStates.UsedPrefix, GrainStates.DefaultPrefix])
+        {
+            if (record.TryGetProperty(prefix + state.Key, out var value))
+                return _names.Apply(value, state.Type!);
+        }
+
+        return IsOfStoredRecords ? throw new InvalidDataException($"the default of '{state.Key}' is not stored") : null;
     }
 
     /// <param name="isMarked">True if the value is null, and its cell must show that its owner is not.</param>

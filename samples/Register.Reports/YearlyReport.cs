@@ -50,7 +50,7 @@ internal static class YearlyReport
     private static async Task PrintAsync(Yearbook book, DateTime start)
     {
         var end = start.AddYears(1);
-        var unknown = book.Holders.Where(row => row.Status == VersionRow.Unknown);
+        var unknown = book.Holders.Where(row => row.Status == VersionRow.Unknown && row.ValidFrom < row.ValidUntil);
         var complete = await unknown.MaxAsync(row => (DateTime?)row.ValidUntil);
         Console.WriteLine($"Complete from {complete?.ToString("u") ?? "the beginning"}, as of {DateTime.UtcNow:u}");
         Console.WriteLine("Moved:");

@@ -20,7 +20,13 @@ internal static class MemberVersions
             fed.Entry is { } entry
             && Find(entry, member, fed is { BeginsGrain: true, FollowsGap: false }) is { } version
         )
-            yield return Create<TRow>(member, fed.Number, isGap: false, entry.Time.UtcDateTime, version);
+            yield return Create<TRow>(
+                member,
+                fed.Number,
+                isGap: false,
+                entry.Time.UtcDateTime,
+                fed.FormerNames?.Intersect(member.Split('.')).Any() == true ? Unknown : version
+            );
     }
 
     /// <summary>Creates the version that marks all time before the oldest kept entry as unknown.</summary>

@@ -13,6 +13,12 @@ internal static class GrainStates
     /// <summary>The member of a grain's stored record that has the number of its last migration.</summary>
     public const string Version = "$version";
 
+    /// <summary>In a stored record, precedes the name of a state that has its default.</summary>
+    public const string DefaultPrefix = "$default.";
+
+    /// <summary>Takes the place of <see cref="DefaultPrefix"/> once a saved call has used the state.</summary>
+    public const string UsedPrefix = "$used.";
+
     /// <inheritdoc cref="GrainCall.GetState" path="/summary"/>
     public static async Task<JsonElement?> GetStateAsync(
         this GrainClient grains,

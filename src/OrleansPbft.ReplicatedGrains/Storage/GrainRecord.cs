@@ -23,10 +23,10 @@ internal sealed class GrainRecord
 
     /// <summary>Precedes the name of a state that has never been written, and that only read-only calls may have used.</summary>
     /// <remarks>The member keeps the state's default for later versions. It does not make the grain exist.</remarks>
-    public const string Default = "$default.";
+    public const string Default = GrainStates.DefaultPrefix;
 
     /// <summary>Like <see cref="Default"/>, once a call that was saved has used the state.</summary>
-    public const string Used = "$used.";
+    public const string Used = GrainStates.UsedPrefix;
 
     private readonly List<(string Name, ReadOnlyMemory<byte> Bytes)> _members = new(capacity: 1); // in the order of their names
     private bool _hasChanged;

@@ -14,18 +14,19 @@ internal sealed class HeadRequests : IStartupFilter
             ? ServeAsync(context, next)
             : next(context);
 
-    /// <remarks>A stream of events has no end, and would keep the connection from its next request.</remarks>
     private static async Task ServeAsync(HttpContext context, RequestDelegate next)
     {
-        var aborted = context.RequestAborted;
-        using var ended = CancellationTokenSource.CreateLinkedTokenSource(aborted);
         context.Request.Method = HttpMethods.Get;
-        context.RequestAborted = ended.Token;
         context.Response.OnStarting(() =>
-            context.Response.ContentType?.StartsWith(MediaTypeNames.Text.EventStream, StringComparison.Ordinal) == true
-                ? ended.CancelAsync()
-                : Task.CompletedTask
-        );
+        {
+            // A stream of events ends only with its connection, which would never get to a further request.
+            if (
+                context.Response.ContentType?.StartsWith(MediaTypeNames.Text.EventStream, StringComparison.Ordinal)
+                == true
+            )
+                context.Response.Headers.Connection = "close";
+            return Task.CompletedTask;
+        });
         try
         {
             await next(context);
@@ -33,7 +34,6 @@ internal sealed class HeadRequests : IStartupFilter
         finally
         {
             context.Request.Method = HttpMethods.Head;
-            context.RequestAborted = aborted;
         }
     }
 }

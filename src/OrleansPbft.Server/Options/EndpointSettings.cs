@@ -137,8 +137,7 @@ internal sealed class EndpointSettings
             if (!KnownRoots.Contains(root, StringComparer.OrdinalIgnoreCase))
             {
                 var path = key.Replace("__", ":", StringComparison.Ordinal).Split(':');
-                var isMisspelt =
-                    path is [var first, _, ..] && Spelling.Nearest(first, [PbftOptions.Section]) is not null;
+                var isMisspelt = path is [var first, _, ..] && Spelling.Distance(first, PbftOptions.Section) <= 2;
                 var meant = string.Join(':', [PbftOptions.Section, .. isMisspelt ? path[1..] : path]);
                 Problems.Add($"--{key} is not a setting of this program. Did you mean --{meant}? --help lists more.");
             }

@@ -175,6 +175,28 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task No_value_is_carried_across_a_time_in_which_its_member_had_another_name()
+    {
+        _rig.Client = _tester = new(typeof(Named.Deed)) { Time = Start };
+        await DeedOf("a").Give("ann");
+        NextDay();
+        Upgrade<Renamed.Deed>();
+        await DeedOf("a").Give("bob");
+        NextDay();
+        Upgrade<Named.Deed>();
+        await DeedOf("other").Give("ann");
+        NextDay();
+        await DeedOf("a").Give("cy");
+        await _rig.UseAsync("SQLite");
+
+        await Hosts.WaitAsync(
+            await _rig.StartHostAsync(static builder => builder.From<IProjectedDeed>().MapVersions<HolderRow>("holder"))
+        );
+
+        Assert.Equal(["unknown", "unknown", "unknown", "cy"], HoldersOf("a", days: 4));
+    }
+
+    [Fact]
     public async Task A_version_that_the_database_refuses_ends_the_one_before()
     {
         await DeedOf("a").Give("ann");
@@ -345,6 +367,30 @@ public sealed class ProjectedHistoryTests : IAsyncDisposable
         {
             notes.Clear();
             return Task.CompletedTask;
+        }
+    }
+
+    internal static class Named
+    {
+        [KeepHistory, AllowRead(GrainData.History, Roles = "reader")]
+        internal sealed class Deed : ProjectedHistoryTests.Deed, IProjectedDeed
+        {
+            [Id(0)]
+            public string? Holder { get; private set; }
+
+            Task IProjectedDeed.Give(string? holder) => Task.FromResult(Holder = holder);
+        }
+    }
+
+    internal static class Renamed
+    {
+        [KeepHistory, AllowRead(GrainData.History, Roles = "reader")]
+        internal sealed class Deed : ProjectedHistoryTests.Deed, IProjectedDeed
+        {
+            [Id(0)]
+            public string? Owner { get; private set; }
+
+            Task IProjectedDeed.Give(string? holder) => Task.FromResult(Owner = holder);
         }
     }
 

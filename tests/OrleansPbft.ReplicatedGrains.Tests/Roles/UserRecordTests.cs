@@ -89,7 +89,7 @@ public sealed class UserRecordTests
     }
 
     private static string Without(ReplicatedGrainTester grains, params string[] rows) =>
-        string.Join('\n', grains.Export().Split('\n').Where(line => !rows.Any(line.Contains)));
+        string.Join('\n', grains.ExportRows().Split('\n').Where(line => !rows.Any(line.Contains)));
 
     private static ReplicatedGrainTester ImportWithout(ReplicatedGrainTester grains, params string[] rows)
     {

@@ -8,12 +8,14 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="Previous">The time of the entry before; null if there is none, or it is not kept.</param>
 /// <param name="FollowsGap">True if changes may be missing since <paramref name="Previous"/>.</param>
 /// <param name="BeginsGrain">True if the key had no grain before, as far as the history tells.</param>
+/// <param name="FormerNames">The names that members have given up since the entry; null for none.</param>
 internal sealed record FedEntry(
     long Number,
     bool FollowsGap,
     bool BeginsGrain,
     HistoryEntry? Entry = null,
-    DateTimeOffset? Previous = null
+    DateTimeOffset? Previous = null,
+    string[]? FormerNames = null
 );
 
 /// <summary>The values of a history as a source of the <see cref="ChangeFeed"/>. No code of the application runs.</summary>
@@ -134,7 +136,10 @@ internal sealed class HistoryFeed(GrainTransaction transaction, GrainClass grain
             entry.Notes.HasFlag(HistoryNotes.FollowsGap) || (previous is null && number > 1),
             previous?.Notes.HasFlag(HistoryNotes.Deleted) != false,
             Redactor.Apply(entry with { Events = [] }).ToDocument(number, HistoryParts.Values),
-            TimeOf(previous)
+            TimeOf(previous),
+            new RemovalTimes(_state).FindNamesAfter(grain.Name, entry.Time, entry.Sequence) is [_, ..] names
+                ? names
+                : null
         );
     }
 

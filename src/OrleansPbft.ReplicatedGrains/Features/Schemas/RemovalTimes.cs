@@ -22,6 +22,18 @@ internal readonly struct RemovalTimes(ServiceState state)
 
     private RemovalTime[] All => state.Get<RemovalTime[]>(Key) ?? [];
 
+    /// <summary>Stands for a name that a member of a type has given up. In older entries, it may mean another member.</summary>
+    public static string NameIn(string type, string name) => $"{type}/{name}";
+
+    /// <summary>Lists the names that members of a type have given up after a batch.</summary>
+    public string[] FindNamesAfter(string type, long time, long sequence) =>
+        [
+            .. from removal in All
+            where
+                removal.Grain.StartsWith(NameIn(type, ""), StringComparison.Ordinal) && removal.IsAfter(time, sequence)
+            select removal.Grain[NameIn(type, "").Length..],
+        ];
+
     /// <returns>Null if nothing of the type was removed.</returns>
     public RemovalTime? Find(string type) => Array.Find(All, removal => removal.Grain == type);
 

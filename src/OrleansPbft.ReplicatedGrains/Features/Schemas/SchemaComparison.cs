@@ -67,6 +67,9 @@ internal sealed partial class SchemaComparison
 
     public List<EnumChange> Enums { get; } = [];
 
+    /// <summary>The names in JSON that members have given up.</summary>
+    public HashSet<string> FormerNames { get; } = [];
+
     /// <summary>The definitions that were compared, each with the first <see cref="Place.Root"/> that leads to them.</summary>
     public List<(SchemaLine Old, SchemaLine New, SchemaKind Root)> Pairs { get; } = [];
 
@@ -346,6 +349,8 @@ internal sealed partial class SchemaComparison
         var reader = FindReader(now, member.Key);
         var moved = Retires(now, member.Key) ? null : FindMoved(member, reader, now.All(SchemaKind.Member));
         var isRenamed = reader is not null && reader.Name != member.Name;
+        if (reader?.Json != member.Json)
+            FormerNames.Add(member.Json);
         if (old.Bases != now.Bases && IsId(member.Key) && (moved is not null || isRenamed))
         {
             Conflict(

@@ -31,6 +31,9 @@ internal sealed record SchemaUpdate(
 
     public bool IsNeeded { get; } = !Before.AsSpan().SequenceEqual(After);
 
+    /// <inheritdoc cref="SchemaComparison.FormerNames"/>
+    public string[] FormerNames { get; init; } = [];
+
     public Retirement[] Retirements { get; init; } = [];
 
     /// <summary>True if the class retires data that grains may have stored.</summary>
@@ -165,8 +168,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
     {
         foreach (var grain in classes.All.Where(grain => state.Keys($"{grain.Name}/").Any()))
         {
-            if (format > 1 && GetUpdate(new(grain), RowOf(grain)).RemovesData)
-                new RemovalTimes(state).AddImported(grain.Name);
+            foreach (var subject in format > 1 ? SubjectsOf(grain, GetUpdate(new(grain), RowOf(grain))) : [])
+                new RemovalTimes(state).AddImported(subject);
             var schema = new SchemaComparison(classes, grain, Find(grain), slots: []).Schema;
             foreach (var line in schema.Children.SelectMany(static type => type.Children))
             {
@@ -201,6 +204,15 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         }
     }
 
+    /// <summary>Lists what <see cref="RemovalTimes"/> must record for an update.</summary>
+    private static string[] SubjectsOf(GrainClass grain, SchemaUpdate update) =>
+        [
+            .. update.RemovesData ? (string[])[grain.Name] : [],
+            .. from name in update.FormerNames
+            where grain.History is not null
+            select RemovalTimes.NameIn(grain.Name, name),
+        ];
+
     private static SchemaLine? Decode(ReadOnlyMemory<byte> row) =>
         row.IsEmpty ? null
         : SchemaLine.Parse(StoredRecords.Decode<string?>(row) ?? "") is [var schema] ? schema
@@ -226,8 +238,8 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
         if (call.Ordered is null)
             throw new OperationRejectedException("The first read after an upgrade must be ordered.");
         state.PutBytes(grain.SchemaKey, update.After);
-        if (update.RemovesData && call.FormatVersion > 1)
-            new RemovalTimes(state).Add(grain.Name, call.Ordered.Context);
+        foreach (var subject in call.FormatVersion > 1 ? SubjectsOf(grain, update) : [])
+            new RemovalTimes(state).Add(subject, call.Ordered.Context);
         if (update.ChangesReaders)
             state.Put(ChangesPrefix + grain.Name, call.Ordered.Context.Timestamp.Microseconds);
         foreach (var feature in call.Runner.Features)
@@ -274,6 +286,7 @@ internal sealed class SchemaStore(ServiceState state, GrainClasses classes)
             )
             {
                 Retirements = [.. Retirement.FindNew(use.Grain, recorded, comparison)],
+                FormerNames = [.. comparison.FormerNames.Order(StringComparer.Ordinal)],
                 MessageRisks = comparison.MessageRisks,
                 Schema = schema,
                 ChangesReaders =

@@ -90,6 +90,26 @@ public sealed class StateTableTests
         );
     }
 
+    [Fact]
+    public void An_extract_has_the_stored_default_of_a_state_that_was_never_written_or_is_refused()
+    {
+        const string Stock = """{"0":[],"since":"2026-01-02T00:00:00Z"}""";
+
+        Assert.Contains("2026-01-02", Extract($""","$default.stock":{Stock}"""));
+        Assert.Contains("2026-01-02", Extract($""","$used.stock":{Stock}"""));
+        Assert.Equal(
+            "a: the default of 'stock' is not stored.",
+            Assert.Throws<TableException>(() => Extract("")).Lines[0]
+        );
+
+        static string Extract(string state) => Write(',', writer =>
+            {
+                StateTable table = new(SchemaLine.Parse(Schema).Single(), writer) { IsOfStoredRecords = true };
+                table.Write("a", JsonElement.Parse($$"""{"$fields":{"0":"x"},"$version":2{{state}}}"""));
+                table.RequireComplete();
+            });
+    }
+
     [Theory]
     [Trait("Category", "Long")]
     [InlineData(1, ',')]

@@ -178,7 +178,7 @@ public sealed partial class HttpCallerTests
     }
 
     [Fact]
-    public async Task Head_gets_the_headers_of_get_and_leaves_the_connection_usable()
+    public async Task Head_gets_the_headers_of_get_and_blocks_no_later_request()
     {
         using HttpClient http = new(new SocketsHttpHandler { MaxConnectionsPerServer = 1 });
         foreach (
