@@ -83,13 +83,13 @@ internal sealed class DecodedStateCache
     public object? FindUnchecked(StateId id) => _entries.TryGetValue(id, out var node) ? Touch(node).Value : null;
 
     /// <summary>Keeps an immutable object that was computed from stored bytes, and that no grain will see.</summary>
+    /// <remarks>One that is larger than the cache stays until the next entry, or each part of it would compute it again.</remarks>
     /// <param name="memory">The size of the object, in bytes.</param>
     public void Add(StateId id, ReadOnlyMemory<byte> stored, object value, long memory)
     {
         Remove(id);
         var bytes = EntryOverheadBytes + id.Bytes + stored.Length + memory;
-        if (bytes <= MaxBytes)
-            Insert(new(id, stored.ToArray(), value, new(), DecodingMemory: 0) { Bytes = bytes });
+        Insert(new(id, stored.ToArray(), value, new(), DecodingMemory: 0) { Bytes = bytes });
     }
 
     private static object? Copy(Entry entry, Codec codec, object? target)
@@ -164,7 +164,7 @@ internal sealed class DecodedStateCache
     {
         _entries.Add(entry.Id, _byLastUse.AddLast(entry));
         Bytes += entry.Bytes;
-        while (Bytes > MaxBytes)
+        while (Bytes > MaxBytes && _byLastUse.Count > 1)
             Remove(_byLastUse.First!.Value.Id);
     }
 
