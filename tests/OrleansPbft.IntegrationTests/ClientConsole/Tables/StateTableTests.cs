@@ -64,12 +64,12 @@ public sealed class StateTableTests
             """"
             $key,key,limit,stock.items,stock.since,orders.count
             a,x,500,"[{""$type"":""Book"",""price"":1.50,""title"":""T""}]",2026-01-01T00:00:00Z,3
-            b,,7,,,0
+            b,,7,[],2025-01-01T00:00:00Z,0
 
             """".ReplaceLineEndings("\r\n"),
             WriteShops(
                 """{"$fields":{"0":"x","1":true},"$version":2,"orders/":[1,3,0],"stock":{"0":[{"$type":"Book","0":1.50,"+0":"T"}],"since":"2026-01-01T00:00:00Z"}}""",
-                """{"$default.stock":{"0":[]},"$fields":{"key":null,"limit":7},"$version":2}"""
+                """{"$default.stock":{"0":[],"since":"2025-01-01T00:00:00Z"},"$fields":{"key":null,"limit":7},"$version":2}"""
             )[1..]
         );
 
