@@ -65,11 +65,8 @@ internal static partial class Commands
             Latency(),
             Endurance(),
             EqualWork(),
-            Define(
-                "states",
-                "Reading 20,000 states in pages, compared with one call for each.",
-                [Rounds],
-                parsed => StateReport.RunAsync(parsed.GetValue(Rounds))
+            Define("states", "Reading 20,000 states in pages, compared with one call for each.", [Rounds], parsed =>
+                StateReport.RunAsync(parsed.GetValue(Rounds))
             ),
             Define(
                 "pages",

@@ -16,10 +16,11 @@ internal sealed class Yearbook(DbContextOptions<Yearbook> options) : DbContext(o
         projection
             .From<IPart>()
             .MapVersions<HolderRow>("holder")
-            .MapHistory((key, entry) =>
-                from change in entry.Changes!
-                where entry.Method == nameof(IPart.Transfer) && change.Name == "holder"
-                select new TransferRow { Recipient = change.Value?.GetString() }
+            .MapHistory(
+                (key, entry) =>
+                    from change in entry.Changes!
+                    where entry.Method == nameof(IPart.Transfer) && change.Name == "holder"
+                    select new TransferRow { Recipient = change.Value?.GetString() }
             );
 }
 

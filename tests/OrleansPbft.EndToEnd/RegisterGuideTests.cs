@@ -18,7 +18,10 @@ public sealed partial class RegisterGuideTests
         Requires.Unix("a POSIX shell");
         var page = await File.ReadAllTextAsync(Path.Combine(Repository.Root, "docs/guides/register.md"), Cancelled);
         var folder = Directory.CreateTempSubdirectory("orleanspbft-register-");
-        File.Copy(Path.Combine(Repository.Root, "samples/Register/parts.csv"), Path.Combine(folder.FullName, "parts.csv"));
+        File.Copy(
+            Path.Combine(Repository.Root, "samples/Register/parts.csv"),
+            Path.Combine(folder.FullName, "parts.csv")
+        );
         Directory.CreateSymbolicLink(
             Path.Combine(folder.FullName, "bin"),
             Path.GetDirectoryName(ProgramProcess.PathOf("Reports"))!
@@ -27,7 +30,10 @@ public sealed partial class RegisterGuideTests
         using var shell = StartShell(folder.FullName, httpPort);
         try
         {
-            await RunAsync(shell, $"exec 2>&1; pbft() {{ dotnet '{ProgramProcess.PathOf("Client")}' \"$@\" </dev/null; }}");
+            await RunAsync(
+                shell,
+                $"exec 2>&1; pbft() {{ dotnet '{ProgramProcess.PathOf("Client")}' \"$@\" </dev/null; }}"
+            );
             var steps = Step().Matches(page);
             Assert.Equal(Regex.Count(page, @"(?m)^\$ "), steps.Count);
             foreach (Match step in steps)
@@ -38,7 +44,8 @@ public sealed partial class RegisterGuideTests
                     );
                 var (succeeded, output) = await RunAsync(shell, command);
                 Assert.True(succeeded != command.EndsWith("# fails", StringComparison.Ordinal), $"{command}\n{output}");
-                var shown = step.Groups["line"].Captures.Select(static line => Regex.Escape(line.Value).Replace("…", ".*"));
+                var shown = step.Groups["line"]
+                    .Captures.Select(static line => Regex.Escape(line.Value).Replace("…", ".*"));
                 Assert.True(Regex.IsMatch(output, $"(?m)^{string.Join("\n", shown)}"), $"{command}\n{output}");
             }
         }
