@@ -36,7 +36,12 @@ internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
         {
             case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }
             or ArgumentException { ParamName: "operations" }: // the client refuses to send it
-                await WriteAsync(context, StatusCodes.Status413PayloadTooLarge, "too-large", TooLarge);
+                await WriteAsync(
+                    context,
+                    StatusCodes.Status413PayloadTooLarge,
+                    "too-large",
+                    $"{TooLarge} In bytes, this cluster allows {SiloServices.Of(context).Cluster.Options.MaxRequestBytes}."
+                );
                 return true;
             case BadHttpRequestException malformed:
                 await WriteAsync(

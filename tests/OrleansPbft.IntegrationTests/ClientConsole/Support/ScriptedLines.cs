@@ -10,6 +10,7 @@ internal sealed class ScriptedLines(params Func<Task<string>>[] steps) : TextRea
     {
         if (_line.Count == 0 && _next < steps.Length)
         {
+            // The console reads synchronously. The step runs on the pool, so it never needs this blocked thread.
             foreach (var letter in Task.Run(steps[_next++]).GetAwaiter().GetResult() + "\n")
                 _line.Enqueue(letter);
         }

@@ -113,7 +113,7 @@ public sealed class OwnServiceTests : IAsyncLifetime
 
         var problem = await response.Content.ReadFromJsonAsync<JsonElement>(TestContext.Current.CancellationToken);
         Assert.Equal((413, "too-large"), ((int)response.StatusCode, problem.GetProperty("code").GetString()));
-        Assert.Contains("MaxRequestBytes", problem.GetProperty("detail").GetString());
+        Assert.Contains("this cluster allows 32768", problem.GetProperty("detail").GetString());
     }
 
     public async ValueTask DisposeAsync()
