@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/guides/monitoring.md explains how to use them.
+# Alert rules for Prometheus. docs/guides/health.md explains how to use them.
 # After a change: promtool test rules deploy/prometheus/alerts.test.yml
 groups:
   - name: orleanspbft-availability

@@ -12,7 +12,7 @@ namespace OrleansPbft;
 
 /// <summary>
 /// A salted SHA-256 digest that a grain stores in place of a secret. It reveals nothing without the salt, and its
-/// committer can later open it only to the original value (see <c>pbft docs secrets</c>).
+/// committer can later open it only to the original value (see <c>pbft docs erasure</c>).
 /// </summary>
 /// <remarks>
 /// The digest also covers the grain and the committer, so a copy is useless to anybody else. In JSON it is a string of

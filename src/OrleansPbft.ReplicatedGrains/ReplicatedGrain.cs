@@ -77,7 +77,7 @@ public abstract class ReplicatedGrain : IGrainBase
     /// </summary>
     /// <exception cref="OperationRejectedException">
     /// The transaction has no caller. It runs a reminder, a stream item, an outbox callback, or a one-way call whose
-    /// caller was revoked (see <c>pbft docs callers</c>).
+    /// caller was revoked (see <c>pbft docs authorization</c>).
     /// </exception>
     protected ClientId Caller =>
         Transaction.Caller

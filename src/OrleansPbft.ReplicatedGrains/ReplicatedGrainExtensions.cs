@@ -63,7 +63,7 @@ public static class ReplicatedGrainExtensions
         return new ClientGrainFactory(client) { Log = log is null ? null : new EscapingLogger(log) };
     }
 
-    /// <summary>Gets the streams of replicated grains, to subscribe to them (see <c>pbft docs streams</c>).</summary>
+    /// <summary>Gets the streams of replicated grains, to subscribe to them (see <c>pbft docs events</c>).</summary>
     /// <remarks>The classes that publish must allow this client to read <see cref="GrainData.Events"/>.</remarks>
     /// <returns>A provider for subscribing. Only replicated grains can publish to its streams.</returns>
     /// <exception cref="ArgumentNullException"><paramref name="client"/> is null.</exception>

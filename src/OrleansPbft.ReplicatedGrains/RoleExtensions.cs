@@ -3,7 +3,7 @@ using static OrleansPbft.GrainDataExtensions;
 
 namespace OrleansPbft;
 
-/// <summary>Enrolls clients and users, and manages their names and roles (see <c>pbft docs identity</c>).</summary>
+/// <summary>Enrolls clients and users, and manages their names and roles (see <c>pbft docs clusters</c>).</summary>
 public static class RoleExtensions
 {
     /// <summary>Assigns a name to a client, or replaces its roles.</summary>

@@ -4,7 +4,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft;
 
-/// <summary>Lets ordinary grains and Orleans clients subscribe to the streams of replicated grains (see <c>pbft docs streams</c>).</summary>
+/// <summary>Lets ordinary grains and Orleans clients subscribe to the streams of replicated grains (see <c>pbft docs events</c>).</summary>
 public static class PbftStreamExtensions
 {
     /// <summary>

@@ -5,7 +5,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation whose grains hang or end their processes, under a supervisor (docs/guides/hangs.md).</summary>
+/// <summary>A federation whose grains hang or end their processes, under a supervisor (docs/guides/health.md).</summary>
 [Trait("Category", "Nightly")]
 [Collection(nameof(MembershipTests))]
 public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable

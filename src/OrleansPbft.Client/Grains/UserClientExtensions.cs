@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft;
 
-/// <summary>Lets a web server call grains for its users (see <c>pbft docs users</c>).</summary>
+/// <summary>Lets a web server call grains for its users (see <c>pbft docs domains</c>).</summary>
 public static class UserClientExtensions
 {
     /// <summary>

@@ -2,7 +2,7 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The ids and texts of the errors and warnings in docs/reference/build-rules.md.</summary>
+/// <summary>The ids and texts of the errors and warnings in docs/guides/determinism.md.</summary>
 internal static class Rules
 {
     public const string Random = "PBFT002";

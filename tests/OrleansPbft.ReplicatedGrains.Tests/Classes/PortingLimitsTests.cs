@@ -24,7 +24,7 @@ public sealed class PortingLimitsTests
             $"the key of a grain | {GrainInterface.MaxKeyChars:N0} characters",
         ];
 
-        var table = File.ReadLines(Path.Combine(Repository.Root, "docs/reference/grain-limits.md"))
+        var table = File.ReadLines(Path.Combine(Repository.Root, "docs/guides/determinism.md"))
             .SkipWhile(static line => !line.StartsWith("| what | at most | code ", StringComparison.Ordinal))
             .Skip(2)
             .TakeWhile(static line => line.StartsWith('|'))

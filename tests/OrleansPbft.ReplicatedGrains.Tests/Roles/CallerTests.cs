@@ -9,7 +9,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
-/// Tests each case in docs/guides/callers.md: no caller acts with rights that were not delegated to it.
+/// Tests each case in docs/guides/authorization.md: no caller acts with rights that were not delegated to it.
 /// <see cref="HttpCallerTests"/> has the cases that need a silo.
 /// </summary>
 public sealed class CallerTests

@@ -72,7 +72,7 @@ public sealed class WriteCostTests(ITestOutputHelper output) : IDisposable
             allocated: 10_400
         );
 
-    /// <summary>docs/internals/cost.md explains each of these signatures.</summary>
+    /// <summary>docs/internals/performance.md explains each of these signatures.</summary>
     [Theory]
     [InlineData(1, 6, 10)]
     [InlineData(8, 4, 10)]

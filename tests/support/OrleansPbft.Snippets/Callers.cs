@@ -1,4 +1,4 @@
-// The code of docs/guides/callers.md.
+// The code of docs/guides/authorization.md.
 using OrleansPbft;
 using OrleansPbft.Testing;
 using Xunit;

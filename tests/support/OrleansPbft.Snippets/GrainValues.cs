@@ -1,4 +1,4 @@
-// The code of docs/reference/grain-values.md.
+// The code of docs/guides/state.md.
 using Orleans.Streams;
 using OrleansPbft;
 

@@ -1,4 +1,4 @@
-// The code of docs/guides/reminders.md.
+// The code of docs/guides/events.md.
 using Orleans.Concurrency;
 using OrleansPbft;
 

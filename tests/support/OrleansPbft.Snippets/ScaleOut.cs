@@ -1,4 +1,4 @@
-// The code of docs/guides/scale-out.md.
+// The code of docs/guides/clients.md.
 using System.Security.Claims;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;

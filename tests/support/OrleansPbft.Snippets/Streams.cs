@@ -1,4 +1,4 @@
-// The code of docs/guides/streams.md.
+// The code of docs/guides/events.md.
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.Extensions.Logging;
 using Orleans.Providers.Streams.Common;

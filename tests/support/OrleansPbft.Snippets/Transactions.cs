@@ -1,4 +1,4 @@
-// The code of docs/guides/transactions.md.
+// The code of docs/guides/grain-calls.md.
 using Microsoft.AspNetCore.Authorization;
 using OrleansPbft;
 

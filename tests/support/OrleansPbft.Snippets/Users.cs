@@ -1,4 +1,4 @@
-// The code of docs/guides/users.md.
+// The code of docs/guides/domains.md.
 using System.Security.Claims;
 using Microsoft.AspNetCore.Authorization;
 using Microsoft.AspNetCore.Builder;

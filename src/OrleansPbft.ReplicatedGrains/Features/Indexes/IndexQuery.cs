@@ -96,7 +96,7 @@ internal sealed class IndexQuery(GrainTransaction transaction, GrainClass grain,
         transaction.Call?.Ordered?.WaitsFor = $"the index {index}";
         transaction.Call?.Unmigrated ??= (UnindexedOf(index), HasFailed: true);
         return new(
-            $"The index {index} lacks {Removal.DescribeCount(unindexed, "grain")}, whose getter or migration has failed. Repair what 'pbft grains find {grain.Name} {index.Name} --unindexed' lists, or allow an incomplete answer. See 'pbft docs index-rules grains-that-cannot-be-indexed'."
+            $"The index {index} lacks {Removal.DescribeCount(unindexed, "grain")}, whose getter or migration has failed. Repair what 'pbft grains find {grain.Name} {index.Name} --unindexed' lists, or allow an incomplete answer. See 'pbft docs indexes grains-that-cannot-be-indexed'."
         );
     }
 

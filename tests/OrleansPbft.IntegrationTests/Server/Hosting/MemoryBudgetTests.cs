@@ -37,7 +37,7 @@ public sealed class MemoryBudgetTests
         var table = string.Join('\n', rows);
 
         Assert.True(
-            Read("docs/reference/capacity.md").Contains(table, StringComparison.Ordinal),
+            Read("docs/guides/storage.md").Contains(table, StringComparison.Ordinal),
             $"The table should be:\n{table}"
         );
     }

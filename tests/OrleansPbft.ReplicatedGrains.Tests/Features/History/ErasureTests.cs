@@ -9,7 +9,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
-/// Erasure does what docs/guides/erasure.md says, and docs/reference/data-copies.md lists each copy that remains.
+/// Erasure does what docs/guides/erasure.md says, and docs/guides/erasure.md lists each copy that remains.
 /// </summary>
 public sealed class ErasureTests
 {
@@ -78,7 +78,7 @@ public sealed class ErasureTests
         _grains.Call(CallOf(nameof(IDossier.Close), true, true));
 
         Assert.Equal(["changes", "ledger"], SearchReads(feed)); // only the operator reads that ledger
-        var page = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "reference", "data-copies.md"))
+        var page = File.ReadAllLines(Path.Combine(Repository.Root, "docs", "guides", "erasure.md"))
             .Select(static line => line.Split('|', StringSplitOptions.TrimEntries));
         Assert.All(SearchBackup(), place =>
             Assert.Contains(page, row =>

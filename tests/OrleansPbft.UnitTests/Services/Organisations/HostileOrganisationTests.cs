@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests.Organisations;
 
-/// <summary>No organisation can act for another, and each kind of key can do only what docs/reference/keys.md says.</summary>
+/// <summary>No organisation can act for another, and each kind of key can do only what docs/guides/domains.md says.</summary>
 public sealed class HostileOrganisationTests
 {
     private const int Seeds = 6;
@@ -24,7 +24,7 @@ public sealed class HostileOrganisationTests
 
     /// <summary>The operations in the last column of the documented table, by kind of key.</summary>
     private static Dictionary<string, string[]> Table =>
-        File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "keys.md"))
+        File.ReadLines(Path.Combine(Repository.Root, "docs", "guides", "domains.md"))
             .Where(static line => line.StartsWith("| **", StringComparison.Ordinal))
             .ToDictionary(static row => row.Split("**")[1], static row => OperationsIn(row.Split('|')[^2]));
 

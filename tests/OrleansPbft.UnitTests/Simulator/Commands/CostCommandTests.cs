@@ -6,7 +6,7 @@ namespace OrleansPbft.Simulator.Tests.Commands;
 
 /// <summary>
 /// The cost of a request, from the command line: the measured numbers match the formula, and the plot and
-/// docs/internals/cost.md show them.
+/// docs/internals/performance.md show them.
 /// </summary>
 public sealed class CostCommandTests : IDisposable
 {
@@ -123,7 +123,7 @@ public sealed class CostCommandTests : IDisposable
     }
 
     /// <summary>
-    /// The command that docs/internals/cost.md names made that page. This test measures its rows for 4 and 7 replicas
+    /// The command that docs/internals/performance.md names made that page. This test measures its rows for 4 and 7 replicas
     /// again.
     /// </summary>
     [Fact]
@@ -134,7 +134,7 @@ public sealed class CostCommandTests : IDisposable
         var run = await SimulatorRun.OfAsync("cost", "--from", "4", "--to", "7");
         var page = Rows(
                 await File.ReadAllTextAsync(
-                    Path.Combine(Repository.Root, "docs", "internals", "cost.md"),
+                    Path.Combine(Repository.Root, "docs", "internals", "performance.md"),
                     TestContext.Current.CancellationToken
                 )
             )
