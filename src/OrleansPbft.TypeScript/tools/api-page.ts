@@ -6,7 +6,7 @@ import { Application } from 'typedoc';
 const pagePath = new URL('../../../../docs/reference/typescript-api.md', import.meta.url);
 const introduction = `<!-- Generated from doc comments. Run 'npm run docs' in src/OrleansPbft.TypeScript. -->
 
-These are the exports of the npm package \`orleanspbft\`. [Sign calls in TypeScript](../guides/typescript.md) shows how to use them. In the signatures, \`Bytes\` is \`Uint8Array<ArrayBuffer>\`.`;
+These are the exports of the npm package \`orleanspbft\`. [Sign calls in TypeScript](../guides/signed-calls.md#sign-calls-in-typescript) shows how to use them. In the signatures, \`Bytes\` is \`Uint8Array<ArrayBuffer>\`.`;
 
 // The levels of TypeDoc's headings.
 const exportLevel = 3;
@@ -18,6 +18,10 @@ const groupHeading = /^#{4,} (Constructors|Properties|Accessors|Methods|Get Sign
 const repetition = /^#{4,} (Overrides|Inherited from|Implementation of)\n\n.+\n\n/gm;
 /** A table of type parameters that has no descriptions. */
 const bareTypeParameters = /^#{4,} Type Parameters\n\n\| Type Parameter \|\n(.+\n)+\n/gm;
+/** A return type without a description, which the signature shows. */
+const bareReturns = /^\*\*Returns:\*\* .+\n\n(?=#|\*\*)/gm;
+/** The rows of a table of parameters, whose types the signature shows. */
+const parameters = /^\*\*Parameters:\*\*\n\n.+\n.+\n((?:\|.+\n)+)\n/gm;
 const htmlAnchor = /<a id="([^"]+)"><\/a> ?/g;
 
 const page = toManualPage(await runTypeDoc());
@@ -75,10 +79,21 @@ function toManualPage(markdown: string): string {
   return `${paragraphs.join('\n\n')}\n`
     .replace(/(?<=^\*\*(?:Returns|Throws):\*\*)\n\n/gm, ' ')
     .replace(/ +$/gm, '')
+    .replace(bareReturns, '')
+    .replace(parameters, (_, rows: string) => describeParameters(rows))
     .replace(/\]\(#([^)]+)\)/g, (_, anchor: string) => {
       const heading = headingOfAnchor.get(anchor) ?? fail(`The link to #${anchor} has no heading.`);
       return `](#${toAnchor(heading)})`;
     });
+}
+
+/** Lists those parameters of a table that have a description. */
+function describeParameters(rows: string): string {
+  const items = rows.split('\n').flatMap((row) => {
+    const [, name = '', , description = ''] = row.split(/(?<!\\)\|/).map((cell) => cell.trim());
+    return description === '' || description === '-' ? [] : [`- ${name}: ${description}\n`];
+  });
+  return items.length === 0 ? '' : `${items.join('')}\n`;
 }
 
 /** Returns the anchor that GitHub and DocFX make from a heading. */
