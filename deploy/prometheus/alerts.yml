@@ -1,9 +1,11 @@
 # Alert rules for Prometheus. docs/guides/health.md explains how to use them.
+# The comment below the name of each alert becomes its line in docs/reference/diagnosis.md.
 # After a change: promtool test rules deploy/prometheus/alerts.test.yml
 groups:
   - name: orleanspbft-availability
     rules:
       - alert: PbftSiloDown
+        # When a silo does not answer.
         expr: up{job=~".*orleanspbft.*"} == 0
         for: 1m
         labels:
@@ -14,6 +16,7 @@ groups:
 
       # Then no other alert can fire. "absent" is for targets that service discovery has dropped.
       - alert: PbftAllSilosDown
+        # When no silo answers.
         expr: max by (job) (up{job=~".*orleanspbft.*"}) == 0 or absent(up{job=~".*orleanspbft.*"})
         for: 1m
         labels:
@@ -23,6 +26,7 @@ groups:
           remedy: Check whether the silos run. If so, check the network, and that the name of their job contains "orleanspbft".
 
       - alert: PbftSiloInactive
+        # When a silo runs no replica.
         expr: pbft_replica_state{pbft_state="Inactive"} == 1
         for: 2m
         labels:
@@ -32,6 +36,7 @@ groups:
           remedy: Log entry 1302 and "pbft status" say why, and what to do.
 
       - alert: PbftReplicaNotReady
+        # When a replica is not ready.
         expr: pbft_replica_ready == 0
         for: 2m
         labels:
@@ -42,6 +47,7 @@ groups:
 
       # A cluster can have a quorum and still execute nothing.
       - alert: PbftNoReplicaReady
+        # When no scraped replica is ready, despite a quorum.
         expr: |
           max by (job, pbft_cluster) (pbft_replica_ready) == 0
           unless max by (job, pbft_cluster) (pbft_fault_tolerance) < 0
@@ -54,6 +60,7 @@ groups:
 
       # This also finds the replicas of other organisations, which you may not scrape.
       - alert: PbftReplicaUnavailable
+        # When a peer is unavailable.
         expr: max by (job, pbft_cluster, pbft_peer) (pbft_peer_available) == 0
         for: 5m
         labels:
@@ -64,6 +71,7 @@ groups:
 
       # "max", because a replica that is cut off sees no others. Its own alerts say so.
       - alert: PbftNoFaultTolerance
+        # When one more failure would stop the cluster.
         expr: max by (job, pbft_cluster) (pbft_fault_tolerance) == 0
         for: 5m
         labels:
@@ -73,6 +81,7 @@ groups:
           remedy: Stop no silo. "pbft doctor" names the replicas that are missing.
 
       - alert: PbftNoQuorum
+        # When no scraped replica reaches a quorum.
         expr: max by (job, pbft_cluster) (pbft_fault_tolerance) < 0
         for: 1m
         labels:
@@ -84,6 +93,7 @@ groups:
   - name: orleanspbft-faults
     rules:
       - alert: PbftReplicaHalted
+        # When a replica has halted.
         expr: pbft_replica_state{pbft_state="Halted"} == 1
         labels:
           severity: critical
@@ -93,6 +103,7 @@ groups:
 
       # The replica repairs its state by itself, but the cause remains. Only the counter shows a repair between two scrapes.
       - alert: PbftReplicaDiverged
+        # When in the last hour, a replica's state was wrong.
         expr: |
           increase(pbft_divergences_total[1h]) > 0
           or ignoring (pbft_state) max_over_time(pbft_replica_state{pbft_state=~"Diverged|Split"}[1h]) == 1
@@ -103,6 +114,7 @@ groups:
           remedy: '"pbft doctor" says how to continue. Test the memory of that machine.'
 
       - alert: PbftAccusation
+        # When there is evidence against a peer.
         expr: increase(pbft_accusations_total[1h]) > 0
         labels:
           severity: critical
@@ -112,6 +124,7 @@ groups:
 
       # Views change all the time under load, and a silo resigns when it is shut down. Neither is a fault.
       - alert: PbftPrimariesFailing
+        # When primaries are suspected repeatedly.
         expr: |
           sum by (job, pbft_cluster) (rate(pbft_suspicions_total{pbft_cause!~"TermEnded|PrimaryResigned"}[10m])) > 0
         for: 30m
@@ -122,6 +135,7 @@ groups:
           remedy: Look at the causes of view changes and at the phases of each replica, in Grafana. A replica is down, faulty or too slow.
 
       - alert: PbftEnvelopesRejected
+        # When over 10 messages a second are rejected.
         expr: rate(pbft_envelopes_rejected_total[5m]) > 10
         for: 15m
         labels:
@@ -131,6 +145,7 @@ groups:
           remedy: NoRoom means overload. Other reasons mean garbage or forgeries, and 'pbft docs errors' explains each.
 
       - alert: PbftClientReceiverFailing
+        # When a client in the silo throws an exception while handling a message.
         expr: increase(pbft_client_receiver_failures_total[1h]) > 0
         labels:
           severity: warning
@@ -142,6 +157,7 @@ groups:
     rules:
       # Beyond MaxTimestampSkew, 30 s by default, the replica no longer votes.
       - alert: PbftClockOffset
+        # When a clock is off by more than 5 s.
         expr: abs(pbft_clock_offset_seconds) > 5
         for: 2m
         labels:
@@ -151,6 +167,7 @@ groups:
           remedy: Synchronize it with NTP.
 
       - alert: PbftAgreedTimeAhead
+        # When the agreed time is over 30 s ahead.
         expr: min by (job, pbft_cluster) (pbft_agreed_time_offset_seconds) > 30
         for: 5m
         labels:
@@ -162,6 +179,7 @@ groups:
   - name: orleanspbft-disks
     rules:
       - alert: PbftDiskSlow
+        # When 1 % of flushes take over 100 ms.
         expr: histogram_quantile(0.99, rate(pbft_journal_flush_duration_seconds_bucket[5m])) > 0.1
         for: 10m
         labels:
@@ -172,6 +190,7 @@ groups:
 
       # The histogram has only flushes that have ended.
       - alert: PbftDiskHung
+        # When a flush has lasted 5 s.
         expr: pbft_journal_flush_wait_seconds > 5
         for: 30s
         labels:
@@ -181,6 +200,7 @@ groups:
           remedy: The replica cannot vote. Check the disk and the kernel's log.
 
       - alert: PbftDiskFillingUp
+        # When the disk is 90 % full, or filling fast.
         expr: |
           pbft_journal_disk_available_bytes / pbft_journal_disk_capacity_bytes < 0.1
           or (
@@ -195,6 +215,7 @@ groups:
           remedy: Enlarge it, or delete other files. Never delete files of the journal.
 
       - alert: PbftDiskFull
+        # When no disk space is left for a journal.
         expr: pbft_replica_state{pbft_state="OutOfSpace"} == 1
         labels:
           severity: critical
@@ -206,6 +227,7 @@ groups:
     rules:
       # "max", because a replica that is behind has an older size.
       - alert: PbftStateNearQuota
+        # When 80 % of the quota is used.
         expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 0.8 < 1
         for: 5m
         labels:
@@ -215,6 +237,7 @@ groups:
           remedy: Delete keys, or call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs storage').
 
       - alert: PbftMemberNearQuota
+        # When at its recent rate, a member will have used 80 % of its share within an hour.
         expr: max by (job, pbft_cluster, pbft_member_name) (predict_linear(pbft_state_member_size_bytes[10m], 3600) / ignoring (pbft_member_name) group_left pbft_state_member_quota_bytes) >= 0.8
         for: 2m
         labels:
@@ -224,6 +247,7 @@ groups:
           remedy: That member can revoke the key that grows, and call a grain method with [AllowWhenFull] that frees space. Or make sure that each disk has room, and raise MaxStateMiB or MaxMemberMiB (see 'pbft docs storage').
 
       - alert: PbftCallIdsOutgrowQuota
+        # When at their recent rate, call ids will fill the quota.
         expr: max by (job, pbft_cluster) (((pbft_call_ids_forecast_bytes - pbft_call_ids_size_bytes > 0) + pbft_state_size_bytes) / pbft_state_quota_bytes) >= 1
         for: 10m
         labels:
@@ -233,6 +257,7 @@ groups:
           remedy: Lower CallIdRetentionSeconds now, because stored ids keep their expiry. Or make sure that each disk has room, and raise MaxStateMiB (see 'pbft docs sizing').
 
       - alert: PbftStateFull
+        # When the quota is reached.
         expr: max by (job, pbft_cluster) (pbft_state_size_bytes / pbft_state_quota_bytes) >= 1
         labels:
           severity: critical
@@ -242,6 +267,7 @@ groups:
 
       # The replica repairs its state by itself, but the cause remains. So this lasts until a restart or the next epoch.
       - alert: PbftStateDamaged
+        # When a replica has found damage to its state.
         expr: pbft_state_repairs > 0
         labels:
           severity: warning
@@ -252,6 +278,7 @@ groups:
   - name: orleanspbft-traffic
     rules:
       - alert: PbftOverloaded
+        # When requests are refused as busy.
         expr: rate(pbft_requests_refused_total[5m]) > 0
         for: 10m
         labels:
@@ -261,6 +288,7 @@ groups:
           remedy: Read 'pbft docs health overload'.
 
       - alert: PbftGrainCallsDiffer
+        # When in the last hour, the replicas did not all compute the same outcome for a grain call.
         expr: increase(pbft_call_problems_total[1h]) > 0
         labels:
           severity: warning
@@ -269,6 +297,7 @@ groups:
           remedy: '"pbft doctor --endpoint" at that silo names the grain and the method, and shows what differed.'
 
       - alert: PbftScheduledWorkLate
+        # When for 5 minutes, the oldest scheduled work has been more than a minute late.
         expr: pbft_scheduled_age_seconds > 60
         for: 5m
         labels:
@@ -278,6 +307,7 @@ groups:
           remedy: '"pbft doctor" names the method. Read "pbft docs health waiting-work".'
 
       - alert: PbftWorkFailed
+        # When for 5 minutes, failed work or the gap of a subscription has been stored.
         expr: pbft_scheduled_failed > 0 or pbft_scheduled_gaps > 0
         for: 5m
         labels:
@@ -287,6 +317,7 @@ groups:
           remedy: '"pbft grains failed list" shows them. Read "pbft docs health failed-work".'
 
       - alert: PbftOutboxLate
+        # When for 5 minutes, the oldest outbox request has been more than a minute old.
         expr: pbft_outbox_age_seconds > 60
         for: 5m
         labels:
@@ -296,6 +327,7 @@ groups:
           remedy: '"pbft doctor" names the member, whose operator sees the cause with "pbft grains outbox list".'
 
       - alert: PbftLinkDown
+        # When a silo cannot connect to a peer.
         expr: rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0
         for: 5m
         labels:
@@ -305,6 +337,7 @@ groups:
           remedy: '"pbft doctor" says why. Check that peer, its address and the firewalls.'
 
       - alert: PbftLinkFlapping
+        # When a link reconnects over 10 times an hour.
         expr: increase(pbft_link_dials_total{pbft_outcome="Opened"}[1h]) > 10
         labels:
           severity: warning
@@ -314,6 +347,7 @@ groups:
 
       # A link that is down also drops messages, and has an alert of its own.
       - alert: PbftLinkCongested
+        # When messages for a peer pile up or are dropped.
         expr: |
           (pbft_link_queue_bytes > 8e6 or rate(pbft_link_envelopes_dropped_total[2m]) > 0)
           unless ignoring (pbft_outcome) rate(pbft_link_dials_total{pbft_outcome="Failed"}[2m]) > 0

@@ -3,6 +3,20 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Admin;
 
 /// <summary>Reports the grains' backlogs: scheduled work, outbox requests, index fills and migrations.</summary>
+/// <finding codes="member-quota">A member has used 80 % of its share of the quota.</finding>
+/// <finding codes="call-ids">
+/// At their recent rate, call ids will fill the quota, or in a federation a member's share.
+/// </finding>
+/// <finding codes="call-ids-of-client">
+/// A client without a name or an entry in the access list has used half of its space for call ids.
+/// </finding>
+/// <finding codes="grains-unindexed">An index lacks grains, because its getter or their migration has failed.</finding>
+/// <finding codes="work-held">Scheduled work has waited a minute for an index, a migration or another build.</finding>
+/// <finding codes="grains-unmigrated">A migration or the purge of retired values has failed for some grains.</finding>
+/// <finding codes="work-failed stream-gaps">
+/// One-way calls or stream items have failed, or a subscription has missed items.
+/// </finding>
+/// <finding codes="work-late outbox-late">Scheduled work or an outbox request has waited for a minute.</finding>
 internal static class BacklogFindings
 {
     /// <summary>The age from which waiting work needs an operator's attention.</summary>

@@ -5,6 +5,9 @@ namespace OrleansPbft.Admin;
 /// <summary>
 /// The <see cref="Doctor"/>'s findings about grain calls on whose outcome the replicas did not all agree.
 /// </summary>
+/// <finding codes="not-agreed not-finished outvoted abandoned">
+/// In the last hour, the replicas did not all compute the same outcome for a grain call.
+/// </finding>
 internal static class CallFindings
 {
     private const string AbandonedRemedy =

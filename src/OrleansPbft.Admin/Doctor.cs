@@ -4,7 +4,9 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>Something that needs an operator's attention.</summary>
-/// <param name="Code">The machine-readable kind of finding. docs/reference/diagnosis.md lists all codes.</param>
+/// <param name="Code">
+/// The machine-readable kind. The comment of the class that reports it explains it for docs/reference/diagnosis.md.
+/// </param>
 /// <param name="Replica">The replica to look at; null for the whole cluster.</param>
 /// <param name="Cause">Describes the problem, and may quote untrusted text from a replica.</param>
 internal sealed record Finding(string Code, int? Replica, string Cause, string Remedy)
@@ -19,6 +21,39 @@ internal sealed record Finding(string Code, int? Replica, string Cause, string R
 /// Diagnoses problems from the replicas' status reports, and suggests remedies. A faulty replica can cause a false
 /// finding.
 /// </summary>
+/// <finding codes="unavailable">
+/// There is no quorum, or it executes nothing. The other findings give the causes.
+/// </finding>
+/// <finding codes="unknown">Too few replicas answer to tell whether the cluster works.</finding>
+/// <finding codes="unreachable halted inactive">
+/// A replica does not answer, has halted, or does not run in this epoch.
+/// </finding>
+/// <finding codes="link">
+/// One replica receives nothing from another, or, in the last 20 s, a peer's connection was refused or two silos ran
+/// the same member's replica.
+/// </finding>
+/// <finding codes="silo-client">
+/// For 20 s, a silo's own client has not reached a peer, although the link to that peer works. Only members see this
+/// finding.
+/// </finding>
+/// <finding codes="membership-table">
+/// A silo cannot read Orleans' membership table, or the table has lost data.
+/// </finding>
+/// <finding codes="clock">A replica's clock is 5 s away from the median.</finding>
+/// <finding codes="agreed-time">The agreed time is more than <c>MaxTimestampSkew</c> ahead of the clocks.</finding>
+/// <finding codes="disk-slow">Flushes take more than 100 ms, or one has lasted 5 s.</finding>
+/// <finding codes="disk-space">Free disk space is below both 10 % and 10 GiB, or is below 64 MiB.</finding>
+/// <finding codes="quota">The state occupies 80 % of its quota.</finding>
+/// <finding codes="damaged">A replica has found damage to its state.</finding>
+/// <finding codes="program">A member runs a different build from the other members.</finding>
+/// <finding codes="diverged">A replica's state differed from its peers' state.</finding>
+/// <finding codes="split">No quorum could agree on a checkpoint, and the replica has stopped serving.</finding>
+/// <finding codes="history">
+/// A replica has executed batches that the others lack. <b>It may hold the only copy of acknowledged writes.</b>
+/// </finding>
+/// <finding codes="accusation">A replica holds evidence that a peer is faulty.</finding>
+/// <finding codes="fault">A fault was injected.</finding>
+/// <finding codes="not-ready">A replica lags for another reason.</finding>
 internal static class Doctor
 {
     private const double SlowFlushSeconds = 0.1;

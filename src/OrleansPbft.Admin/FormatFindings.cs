@@ -1,6 +1,7 @@
 namespace OrleansPbft.Admin;
 
 /// <summary>The <see cref="Doctor"/>'s finding that the cluster has an older format version than a silo's build.</summary>
+/// <finding codes="format-version">A silo's build has a newer <c>FormatVersion</c> than the cluster.</finding>
 internal static class FormatFindings
 {
     private const string Manual = "See 'pbft docs upgrades upgrade-orleanspbft'.";

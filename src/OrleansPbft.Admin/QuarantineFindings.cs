@@ -3,6 +3,9 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>The <see cref="Doctor"/>'s findings about the grain calls that silos refuse.</summary>
+/// <finding codes="quarantine">
+/// A silo refuses some calls of a method, because such calls have hung or crashed it.
+/// </finding>
 internal static class QuarantineFindings
 {
     /// <summary>Makes one finding for each quarantine, however many replicas have it.</summary>

@@ -3,6 +3,10 @@ using static System.FormattableString;
 namespace OrleansPbft.Admin;
 
 /// <summary>The <see cref="Doctor"/>'s findings about clients that the replicas throttle.</summary>
+/// <finding codes="throttled">
+/// A client was throttled for a second or more, because it uses more time than another busy client. The finding clears
+/// after 10 s. <c>pbft grains roles list</c> shows the client's name.
+/// </finding>
 internal static class ThrottleFindings
 {
     /// <summary>Makes one finding for each client, however many replicas report it.</summary>

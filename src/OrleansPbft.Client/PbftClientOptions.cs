@@ -19,10 +19,10 @@ public sealed record PbftClientOptions
     public IReadOnlyList<Uri> Endpoints { get; set; } = [];
 
     /// <summary>
-    /// The token with which the silos at <see cref="Endpoints"/> admit clients: a line of their file
-    /// <c>client-token</c>, or of their setting <c>Pbft:Http:ClientToken</c>.
+    /// A <c>Pbft:Http:ClientToken</c> of the silos at <see cref="Endpoints"/>, or a line of their file
+    /// <c>client-token</c>. A silo of the same account and machine needs none.
     /// </summary>
-    /// <value>Null by default. A client needs none for a silo that its own account runs on the same machine.</value>
+    /// <value>Null by default.</value>
     public string? Token
     {
         get;
@@ -30,8 +30,8 @@ public sealed record PbftClientOptions
     }
 
     /// <summary>
-    /// The client folder that <c>pbft keys init</c> or <c>pbft keys client</c> has created. It contains the client's
-    /// key, and the cluster file with the replicas' keys and addresses. A federation needs this option.
+    /// The client folder from <c>pbft keys init</c> or <c>pbft keys client</c>, with the client's key and the cluster
+    /// file. A federation needs it.
     /// </summary>
     /// <value>Null by default. The client updates the cluster file when the members change, if it may write there.</value>
     public string? Folder { get; set; }
@@ -54,12 +54,13 @@ public sealed record PbftClientOptions
     /// <summary>The client's private key, instead of a <see cref="KeyFile"/>. The client does not dispose of it.</summary>
     public KeyPair? Key { get; set; }
 
-    /// <summary>The time-outs and limits of the client's sockets. They do not apply with <c>UseOrleans</c>.</summary>
+    /// <summary>
+    /// The time-outs and limits of the client's sockets. They do not apply with <c>UseOrleans</c>. After
+    /// <c>MaxSilence</c> (5 s) without received data, a connection is dead.
+    /// </summary>
     public WebSocketTransportOptions Transport { get; set; } = new();
 
-    /// <summary>
-    /// The time limit for a whole call, including the wait in the client's queue and all retransmissions.
-    /// </summary>
+    /// <summary>The time limit for a whole call, with queuing and retransmissions: at most 1 h, or infinite.</summary>
     /// <value>
     /// 20 s by default. The value must be above 0 and at most 1 h, or <see cref="Timeout.InfiniteTimeSpan"/> for no
     /// limit. A call can pass its own time-out instead. The default outlasts a grain call that hangs.
@@ -67,10 +68,12 @@ public sealed record PbftClientOptions
     public TimeSpan RequestTimeout { get; set; } = TimeLimits.Client;
 
     /// <summary>
-    /// How long the client initially waits for f + 1 matching replies before it retransmits a request to all replicas.
+    /// The initial wait before a request is retransmitted to all replicas. Later waits adapt to the latency.
+    /// </summary>
+    /// <remarks>
     /// After the first answers, the wait is 40 % of this value plus twice the average latency, up to four times this
     /// value.
-    /// </summary>
+    /// </remarks>
     /// <value>
     /// 500 ms by default. The value must be above 0, and should be far below the replicas' request time-out. A lost
     /// message then causes no view change, and the backups soon learn of requests that a silent primary ignores.
@@ -81,11 +84,11 @@ public sealed record PbftClientOptions
     /// <value>8 s by default. The value must be at least <see cref="RetransmitAfter"/> and at most 1 h.</value>
     public TimeSpan MaxRetransmitAfter { get; set; } = TimeSpan.FromSeconds(8);
 
-    /// <summary>
-    /// Whether the client combines concurrent calls into one signed request. While two requests are unanswered, further
-    /// single-operation calls wait and are sent together in the next request. Queries are combined in the same way.
-    /// Each call keeps its own result, error, time-out and cancellation.
-    /// </summary>
+    /// <summary>Whether the client combines concurrent calls into one signed request.</summary>
+    /// <remarks>
+    /// While two requests are unanswered, further single-operation calls wait and are sent together in the next
+    /// request. Queries are combined in the same way. Each call keeps its own result, error, time-out and cancellation.
+    /// </remarks>
     /// <value>
     /// True by default. If false, each call gets its own request, and up to <c>SessionWindow</c> requests (default 64)
     /// are in flight. That is faster for large operations on a network with high latency.

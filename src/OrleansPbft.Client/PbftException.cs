@@ -47,7 +47,10 @@ public abstract class PbftException(string code, string message, bool mayHaveExe
 public sealed class PbftTimeoutException(string message, bool mayHaveExecuted, Exception? inner = null)
     : PbftException("no-quorum", message, mayHaveExecuted, inner);
 
-/// <summary>The cluster was too busy until the request timed out, or this client's queue is full.</summary>
+/// <summary>
+/// The cluster was too busy until the request timed out, or this client's queue is full. <see cref="RetryAfter"/> says
+/// how long to wait.
+/// </summary>
 /// <param name="message">Says whether the cluster or the client is overloaded.</param>
 /// <param name="retryAfter">See <see cref="RetryAfter"/>.</param>
 /// <param name="mayHaveExecuted">False if the queue of this client is full.</param>
@@ -98,11 +101,11 @@ public sealed class PbftNotListedException : PbftException
 public sealed class PbftSessionLostException(string message)
     : PbftException("session-lost", message, mayHaveExecuted: true);
 
-/// <summary>The cluster executed the operations once, but no longer keeps their results. Do not send them again.</summary>
-/// <remarks>
-/// Also thrown for the repetition of a grain call with an id, if the result was not stored because the user's results
-/// above 1 KiB already occupied 16 MiB.
-/// </remarks>
+/// <summary>
+/// The cluster executed the operations once, but no longer keeps their results. Do not send them again. A repeated call
+/// with an id throws this if the user's space for large results was full.
+/// </summary>
+/// <remarks>That space is full once the user's results above 1 KiB occupy 16 MiB.</remarks>
 public sealed class PbftResultDroppedException : PbftException
 {
     /// <summary>Creates the exception, with a message that says what to do.</summary>
@@ -184,7 +187,8 @@ public sealed class PbftMigrationPendingException(string message, Exception? inn
 
 /// <summary>
 /// The replicated service refused the operation or failed, or the replicas did not agree on its outcome. Nothing
-/// changed.
+/// changed. The status <c>NotAgreed</c> means different outcomes, <c>NotFinished</c> that a later attempt may succeed,
+/// and <c>NotExecuted</c> that the request stopped before this operation.
 /// </summary>
 /// <param name="status">See <see cref="Status"/>.</param>
 /// <param name="message">The service's reason.</param>
@@ -268,7 +272,7 @@ public sealed class PbftRefusedException(int statusCode, string code, string mes
 
 /// <summary>
 /// A call was executed, but the client could not get its <see cref="Receipt"/>. Do not repeat the call. Request the
-/// receipt again with <see cref="LedgerIndex"/>.
+/// receipt again with <see cref="LedgerIndex"/>. That is null if the ledger had no space for the call.
 /// </summary>
 /// <param name="ledgerIndex">See <see cref="LedgerIndex"/>.</param>
 /// <param name="message">Says why there is no receipt.</param>
@@ -328,7 +332,8 @@ public sealed class PbftEventsExpiredException : PbftException
 
 /// <summary>
 /// The outcome of a signed call, or of a grain call with an id, is unknown. The call may have run, and may still run.
-/// Repeat it with the same <see cref="CallId"/>, and never with a new one (see <c>pbft docs retries</c>).
+/// Repeat it with the same <see cref="CallId"/>, and never with a new one (see <c>pbft docs retries</c>). For such
+/// calls, it replaces every exception that describes only one attempt.
 /// </summary>
 /// <remarks>The inner exception describes only the last attempt, and implies nothing about other attempts.</remarks>
 public class PbftOutcomeUnknownException : PbftException

@@ -140,28 +140,34 @@ internal enum SuspicionCause : byte
 {
     None = 0,
 
-    /// <summary>Nothing was executed for the request time-out, although a request waited.</summary>
+    /// <summary>Nothing was executed for <c>RequestTimeout</c>, although a request waited.</summary>
     NoProgress,
 
     /// <summary>The primary's term is over. This is the planned rotation, and no fault.</summary>
     TermEnded,
 
-    /// <summary>The primary was caught equivocating.</summary>
+    /// <summary>The primary signed two proposals for one slot, or an invalid NEW-VIEW.</summary>
     Equivocation,
 
     /// <summary>The new view did not begin, or made no progress, in time.</summary>
     NewViewOverdue,
 
-    /// <summary>The primary has given up its own view, usually because it is shutting down.</summary>
+    /// <summary>
+    /// The primary has given up its own view, usually because it is shutting down. Late in its term and under load,
+    /// that counts as <c>TermEnded</c>.
+    /// </summary>
     PrimaryResigned,
 
     /// <summary>The connection to the primary was lost, and a new one was refused.</summary>
     PrimaryGone,
 
-    /// <summary>Nothing came from the primary for too long while a request waited.</summary>
+    /// <summary>Nothing came from the primary for <c>SilenceTimeout</c>, although a request waited.</summary>
     PrimarySilent,
 
-    /// <summary>This replica is the primary, and its disk flushes are much slower than those of its peers.</summary>
+    /// <summary>
+    /// This replica, as the primary, resigned because its disk is much slower than its peers'. They report
+    /// <c>PrimaryResigned</c>.
+    /// </summary>
     SlowDisk,
 }
 

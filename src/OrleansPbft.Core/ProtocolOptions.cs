@@ -39,16 +39,15 @@ internal sealed record ProtocolOptions
     public int MaxBatchSize { get; set; } = 512;
 
     /// <summary>
-    /// The most bytes of the requests in one batch. A single request always fits. The changes of a grain call may take
-    /// three quarters of this size.
+    /// The most bytes in one batch. On slow links the primary makes smaller batches. The changes of a grain call may
+    /// take three quarters of this size.
     /// </summary>
+    /// <remarks>A single request always fits.</remarks>
     /// <value>1 MiB by default; <see cref="MaxRequestBytes"/> to 128 MiB.</value>
     public int MaxBatchBytes { get; set; } = 1 << 20;
 
-    /// <summary>
-    /// How long the primary waits, at most, for a batch to fill. It waits that long only while the requests of many
-    /// clients stream in.
-    /// </summary>
+    /// <summary>The longest wait for a batch to fill. Grain calls also wait for the batch before theirs.</summary>
+    /// <remarks>The primary waits that long only while the requests of many clients stream in.</remarks>
     /// <value>25 ms by default; 0 to 1 s.</value>
     public TimeSpan MaxBatchDelay { get; set; } = TimeSpan.FromMilliseconds(25);
 
@@ -58,14 +57,13 @@ internal sealed record ProtocolOptions
     /// <value>4 by default; 1 to <see cref="LogWindow"/>.</value>
     public int Pipeline { get; set; } = 4;
 
-    /// <summary>
-    /// The most client sessions that the cluster remembers at a time. A session is a numbered series of one client's
-    /// requests, by which replicas detect duplicates. It lasts two minutes, and is remembered for five more.
-    /// </summary>
+    /// <summary>The most concurrent sessions. One client may use a quarter of them, or of its share.</summary>
     /// <remarks>
-    /// One client may have a quarter of the sessions. If the cluster admits only listed clients, the sessions are first
-    /// divided equally among the clients that its configuration file names, and one client may have a quarter of such a
-    /// share. Beyond these limits, a request that needs a new session waits until an old session is forgotten.
+    /// A session is a numbered series of one client's requests, by which replicas detect duplicates. It lasts two
+    /// minutes, and is remembered for five more. One client may have a quarter of the sessions. If the cluster admits
+    /// only listed clients, the sessions are first divided equally among the clients that its configuration file names,
+    /// and one client may have a quarter of such a share. Beyond these limits, a request that needs a new session waits
+    /// until an old session is forgotten.
     /// </remarks>
     /// <value>262,144 by default; 1 to 1,000,000.</value>
     public int MaxSessions { get; set; } = 262_144;
@@ -74,10 +72,12 @@ internal sealed record ProtocolOptions
     /// <value>64 by default; 1 to 1,024.</value>
     public int SessionWindow { get; set; } = 64;
 
-    /// <summary>The most bytes of results kept for one session. Beyond this, the oldest are dropped.</summary>
-    /// <value>
-    /// 8 MiB by default. At least twice <see cref="MaxResultBytes"/>, and at most 256 MiB.
-    /// </value>
+    /// <summary>
+    /// The most bytes of results kept for one session; all sessions together keep at most 32 times as much. A client
+    /// has at most this value / (2 × <c>MaxResultBytes</c>) shared requests in flight.
+    /// </summary>
+    /// <remarks>Beyond a session's limit, its oldest results are dropped.</remarks>
+    /// <value>8 MiB by default; twice <see cref="MaxResultBytes"/> to 256 MiB.</value>
     public int MaxSessionReplyBytes { get; set; } = 8 << 20;
 
     /// <summary>The most operations in one request.</summary>
@@ -89,12 +89,16 @@ internal sealed record ProtocolOptions
     public int MaxRequestBytes { get; set; } = 256 << 10;
 
     /// <summary>
-    /// The most bytes of one operation's result, with its header. A request begins no further operation once its results
-    /// together exceed this size, so a reply can have twice as much.
+    /// The most bytes of one result, with its header. A reply can have twice as much. Replicated grains need at least
+    /// the default.
     /// </summary>
+    /// <remarks>
+    /// A request begins no further operation once its results together exceed this size, so a reply can have twice as
+    /// much.
+    /// </remarks>
     /// <value>
     /// 128 KiB by default; 1 KiB to 64 MiB. It must leave 5 bytes for each of <see cref="MaxOperationsPerRequest"/>
-    /// results, plus 4 bytes, or 12 with a ledger. A cluster with replicated grains needs at least the default.
+    /// results, plus 4 bytes, or 12 with a ledger.
     /// </value>
     public int MaxResultBytes { get; set; } = 128 << 10;
 
@@ -107,9 +111,10 @@ internal sealed record ProtocolOptions
     public int MaxStateMiB { get; set; } = 8192;
 
     /// <summary>
-    /// In a federation, how many MiB each member may add to the state, with all keys that it names or lists. A member
-    /// at this limit finds the state full (see <c>pbft docs storage</c>).
+    /// What each member of a federation may add to the state; 0 for equal shares of the quota (see
+    /// <c>pbft docs storage</c>).
     /// </summary>
+    /// <remarks>All keys that a member names or lists count. A member at this limit finds the state full.</remarks>
     /// <value>
     /// 0 by default, for equal shares of <see cref="MaxStateMiB"/>. With a larger limit than that, some members
     /// together can use up the others' quota.
@@ -132,11 +137,13 @@ internal sealed record ProtocolOptions
     public int CallIdRetentionSeconds { get; set; } = DefaultCallIdRetentionSeconds;
 
     /// <summary>
-    /// The version of the messages, records and results that the cluster uses (see <c>pbft docs compatibility</c>). Until
-    /// this version is raised, a newer release of OrleansPbft behaves like the older release, so an upgrade can be
-    /// rolled back.
+    /// The version of the messages, records and results that the cluster uses (see <c>pbft docs compatibility</c>).
     /// </summary>
-    /// <value>By default the newest that this build has, which is 1.</value>
+    /// <remarks>
+    /// Until this version is raised, a newer release of OrleansPbft behaves like the older release, so an upgrade can
+    /// be rolled back.
+    /// </remarks>
+    /// <value>By default the newest that this build has.</value>
     public int FormatVersion { get; set; } = FormatVersions.Newest;
 
     /// <summary>How many requests may wait at one replica before it answers Busy.</summary>
@@ -158,8 +165,8 @@ internal sealed record ProtocolOptions
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// The shortest time that a replica with unfinished work waits for progress before it asks its peers to resend lost
-    /// messages. The wait grows while batches are slow or nothing is executed, up to 16 times this value.
+    /// How long a replica without progress waits before it asks its peers to resend lost messages. The wait grows up to
+    /// 16 times this value while batches are slow or nothing is executed.
     /// </summary>
     /// <value>250 ms by default; above 0, and at most 1 min.</value>
     public TimeSpan StatusInterval { get; set; } = TimeSpan.FromMilliseconds(250);
@@ -172,32 +179,37 @@ internal sealed record ProtocolOptions
     public TimeSpan HeartbeatInterval { get; set; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long the primary may be completely silent, while a request waits, before a backup suspects it. A primary
-    /// sends a heartbeat after a third of that time, or after two thirds while it is idle. The time-out doubles with
-    /// every view without progress.
+    /// How long the primary may be silent while a request waits. Raise it at all replicas if your network or machines
+    /// stall for longer than half a second.
     /// </summary>
+    /// <remarks>
+    /// A primary sends a heartbeat after a third of that time, or after two thirds while it is idle. The time-out
+    /// doubles with every view without progress.
+    /// </remarks>
     /// <value>750 ms by default; 30 ms to 1 h.</value>
     public TimeSpan SilenceTimeout { get; set; } = TimeSpan.FromMilliseconds(750);
 
     /// <summary>
-    /// How long a replica waits for a new view to begin and make progress, once a quorum has left the old view. The
-    /// time-out doubles with every view without progress, and progress resets it.
+    /// How long a new view may take to begin and make progress. It doubles with each view without progress.
     /// </summary>
+    /// <remarks>The time counts once a quorum has left the old view. Progress resets the time-out.</remarks>
     /// <value>2 s by default; above 0, and at most <see cref="MaxViewChangeTimeout"/>.</value>
     public TimeSpan ViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>
-    /// The limit up to which <see cref="ViewChangeTimeout"/> doubles. After any outage, the cluster commits again
-    /// within twice this time once the network works.
-    /// </summary>
+    /// <summary>The limit up to which <see cref="ViewChangeTimeout"/> doubles.</summary>
+    /// <remarks>After any outage, the cluster commits again within twice this time once the network works.</remarks>
     /// <value>30 s by default; <see cref="ViewChangeTimeout"/> to 1 h.</value>
     public TimeSpan MaxViewChangeTimeout { get; set; } = TimeSpan.FromSeconds(30);
 
-    /// <summary>How long a primary leads a busy cluster before the next replica takes over.</summary>
+    /// <summary>
+    /// How long a primary leads a busy cluster before the next replica takes over. Use at least 50 one-way delays (see
+    /// <c>pbft docs sizing</c>). Faulty primaries can censor a request for f terms, so keep f terms below the
+    /// clients' time-out.
+    /// </summary>
     /// <remarks>
     /// A slow or censoring primary does harm for at most one term at a time. After a whole term without requests the
     /// term begins again, so an idle cluster keeps its primary. A grain call that is running at the end of a term is
-    /// finished first. Use at least 100 times the latency between replicas.
+    /// finished first.
     /// </remarks>
     /// <value>5 s by default; 100 ms to 1 day.</value>
     public TimeSpan PrimaryTerm { get; set; } = TimeSpan.FromSeconds(5);

@@ -23,7 +23,8 @@ internal enum OpenAccess
 /// <summary>Reads the setting for <see cref="OpenAccess"/>.</summary>
 internal static class OpenAccessSetting
 {
-    /// <summary>Silos of 1.0.0-rc.4 ignore only this section, so the setting can precede a rolling restart.</summary>
+    /// <summary>What the silo opens to callers without a token (see <c>pbft docs hosting</c>).</summary>
+    /// <remarks>Silos of 1.0.0-rc.4 ignore only this section, so the setting can precede a rolling restart.</remarks>
     public const string Key = "Pbft:Client:OpenAccess";
 
     /// <summary>Reads names that are separated by commas. An empty value opens nothing, and neither does a wrong name.</summary>

@@ -48,6 +48,7 @@ internal static partial class NodeLog
     [LoggerMessage(3008, LogLevel.Warning, "{Replica} resumes sending, because its journal has space again")]
     public static partial void SpaceAvailable(this ILogger log, ReplicaId replica);
 
+    /// <summary>The silo has entered an epoch, and names its replica.</summary>
     [LoggerMessage(
         1301,
         LogLevel.Information,
@@ -61,12 +62,17 @@ internal static partial class NodeLog
         SequenceNumber start
     );
 
+    /// <summary>
+    /// The silo runs no replica in this epoch. This is Information if the member joins, leaves or renews its voting
+    /// key, or the silo exits for an upgrade, and otherwise Error.
+    /// </summary>
     [LoggerMessage(EventId = 1302, Message = "This silo runs no replica in epoch {Epoch}. {Reason}")]
     public static partial void NoReplica(this ILogger log, LogLevel level, long epoch, string reason);
 
     [LoggerMessage(1304, LogLevel.Error, "This silo cannot enter the next epoch, and tries again")]
     public static partial void EpochNotEntered(this ILogger log, Exception reason);
 
+    /// <summary>The silo exits with code 3, for an upgrade.</summary>
     [LoggerMessage(
         1305,
         LogLevel.Information,
@@ -74,18 +80,28 @@ internal static partial class NodeLog
     )]
     public static partial void StopsForUpgrade(this ILogger log, long epoch, int exitCode);
 
+    /// <summary>
+    /// A proposal was opened or approved. The entry has its id, the members that have signed it, and its first 20
+    /// changes. A voting silo polls four times a second, so it may miss an approval that <c>pbft members history</c>
+    /// shows.
+    /// </summary>
     [LoggerMessage(1318, LogLevel.Information, "The proposal {Proposal} is approved by {Approvals}: {Changes}")]
     public static partial void ProposalApproved(this ILogger log, string proposal, string approvals, string changes);
 
     [LoggerMessage(1306, LogLevel.Warning, "This silo is not ready for the proposal {Proposal}. {Reason}")]
     public static partial void NotReady(this ILogger log, string proposal, string reason);
 
+    /// <summary>
+    /// The silo could not report its program or readiness, and tries again. A refusal is Debug, and a time-out is
+    /// Warning.
+    /// </summary>
     [LoggerMessage(
         EventId = 1307,
         Message = "This silo could not report its program or its readiness to the cluster, and retries. Until then, proposals that need this silo wait. {Reason}"
     )]
     public static partial void ReportFailed(this ILogger log, LogLevel level, string reason);
 
+    /// <summary>This silo's member was removed, and the silo is safe to stop.</summary>
     [LoggerMessage(
         1308,
         LogLevel.Warning,
@@ -93,6 +109,7 @@ internal static partial class NodeLog
     )]
     public static partial void SafeToStop(this ILogger log, long epoch);
 
+    /// <summary>The silo cannot update its <c>cluster.json</c>, usually because the folder is read-only.</summary>
     [LoggerMessage(
         1309,
         LogLevel.Information,
@@ -107,6 +124,7 @@ internal static partial class NodeLog
     )]
     public static partial void RetiredIdentityNotErased(this ILogger log, string folder, string reason);
 
+    /// <summary>The silo cannot replay its journal, and keeps it until f + 1 replicas work in the next epoch.</summary>
     [LoggerMessage(
         1314,
         LogLevel.Warning,
@@ -118,6 +136,9 @@ internal static partial class NodeLog
     [LoggerMessage(1317, LogLevel.Debug, "This silo could not ask {Member} for later epochs, and tries again")]
     public static partial void EpochsNotFetched(this ILogger log, string member, Exception reason);
 
+    /// <summary>
+    /// A member proves epochs that conflict with this silo's. More than f voting keys of some epoch have signed both.
+    /// </summary>
     [LoggerMessage(1310, LogLevel.Critical, "A member proves epochs that conflict with this silo's. {Reason}")]
     public static partial void HistoriesDiffer(this ILogger log, string reason);
 }

@@ -9,6 +9,7 @@ internal static partial class ProjectionLog
     [LoggerMessage(4101, LogLevel.Error, "The projection {Name} is stalled. It will retry, and skips no changes.")]
     public static partial void Failed(this ILogger log, Exception reason, string name);
 
+    /// <summary>A projection fills its tables.</summary>
     [LoggerMessage(
         4102,
         LogLevel.Information,
@@ -30,6 +31,9 @@ internal static partial class ProjectionLog
         string reason
     );
 
+    /// <summary>
+    /// The table of a projection's removed mapping still exists. The entry has the command that drops it.
+    /// </summary>
     [LoggerMessage(4104, LogLevel.Warning, "The projection {Name} has left a table behind. {Advice}")]
     public static partial void TableUnmapped(this ILogger log, string name, string advice);
 }

@@ -13,7 +13,7 @@ internal static class CryptographyMetrics
     private static readonly Histogram<double> Durations = Meter.CreateHistogram(
         "pbft.crypto.duration",
         "s",
-        "Duration of signing, verifying a signature, and computing a MAC, by operation. One MAC in 64 is measured.",
+        "Duration of signing, verifying a signature, and computing a MAC, by pbft.crypto.operation. One MAC in 64 is measured.",
         tags: null,
         advice: new InstrumentAdvice<double>
         {

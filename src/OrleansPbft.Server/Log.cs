@@ -14,6 +14,9 @@ internal static partial class Log
         bool durable
     );
 
+    /// <summary>
+    /// An attempt at an outbox request has failed. Each handler logs three entries, and then one every 10 s.
+    /// </summary>
     [LoggerMessage(
         1410,
         LogLevel.Warning,
@@ -28,6 +31,10 @@ internal static partial class Log
         string suppressed
     );
 
+    /// <summary>
+    /// A handler completed an outbox request that had expired, been ended or been answered. The grain may not know what
+    /// the handler did.
+    /// </summary>
     [LoggerMessage(
         1411,
         LogLevel.Warning,
@@ -35,6 +42,9 @@ internal static partial class Log
     )]
     public static partial void OutboxAnswerLate(this ILogger log, string request, Guid id);
 
+    /// <summary>
+    /// A handler has succeeded, but its answer cannot be delivered. The grain receives <c>AnswerUnusable</c>.
+    /// </summary>
     [LoggerMessage(
         1412,
         LogLevel.Warning,
@@ -42,6 +52,9 @@ internal static partial class Log
     )]
     public static partial void OutboxAnswerUnusable(this ILogger log, string request, Guid id, string reason);
 
+    /// <summary>
+    /// The silo stops, because it runs a local cluster and a second silo has joined its Orleans cluster.
+    /// </summary>
     [LoggerMessage(1020, LogLevel.Critical, "This silo stops. {Reason}")]
     public static partial void StopsBesideAnotherSilo(this ILogger log, string reason);
 
@@ -93,6 +106,10 @@ internal static partial class Log
     )]
     public static partial void PollFailed(this ILogger log, string reason);
 
+    /// <summary>
+    /// An operation has failed, and has changed nothing. For a grain call, the entry names the caller and the call id.
+    /// Frequent entries are only counted.
+    /// </summary>
     [LoggerMessage(1206, LogLevel.Warning, "{Operation} failed, and has changed nothing.{Suppressed}")]
     public static partial void OperationFailed(this ILogger log, string operation, string suppressed, Exception reason);
 
@@ -106,6 +123,7 @@ internal static partial class Log
     )]
     public static partial void PrimaryNotChecked(this ILogger log, Exception reason);
 
+    /// <summary>The silo cannot use the cluster file that the silos of an Orleans cluster share.</summary>
     [LoggerMessage(
         1312,
         LogLevel.Warning,
@@ -120,6 +138,9 @@ internal static partial class Log
     )]
     public static partial void UpgradeCannotRead(this ILogger log, long epoch, string loss);
 
+    /// <summary>
+    /// After an upgrade, the silo has not finished checking that the new program reads the whole state.
+    /// </summary>
     [LoggerMessage(
         1303,
         LogLevel.Information,
@@ -127,27 +148,39 @@ internal static partial class Log
     )]
     public static partial void UpgradeNotChecked(this ILogger log, string reason);
 
+    /// <summary>The silo exits with code 1, because it cannot follow the epochs any further.</summary>
     [LoggerMessage(1316, LogLevel.Critical, "This silo stops, because it can no longer follow the epochs")]
     public static partial void MemberFailed(this ILogger log, Exception reason);
 
     [LoggerMessage(1311, LogLevel.Warning, "A backup could not ask the cluster for a checkpoint. {Reason}")]
     public static partial void CheckpointNotRequested(this ILogger log, string reason);
 
+    /// <summary>A backup was aborted, because the state is damaged. The replica repairs the state.</summary>
     [LoggerMessage(1320, LogLevel.Error, "A backup was aborted. {Reason} Try again after the repair.")]
     public static partial void BackupAborted(this ILogger log, string reason);
 
+    /// <summary>The silo is not ready after 20 s of reduced availability.</summary>
     [LoggerMessage(1401, LogLevel.Warning, "This silo is not ready. {Reason} For the cause, run 'pbft doctor'")]
     public static partial void Unready(this ILogger log, string reason);
 
+    /// <summary>The silo is ready again, or more replicas are available again.</summary>
     [LoggerMessage(1402, LogLevel.Information, "{Detail}")]
     public static partial void Ready(this ILogger log, string detail);
 
+    /// <summary>
+    /// Other replicas have been unavailable for 20 s, together or in quick succession. Closed links and view changes
+    /// are only Information, because every restart causes them.
+    /// </summary>
     [LoggerMessage(1406, LogLevel.Warning, "Not all replicas are available. {Detail} For the cause, run 'pbft doctor'")]
     public static partial void Degraded(this ILogger log, string detail);
 
+    /// <summary>
+    /// The replica's clock, disk, membership table or sequence of batches, or the agreed time, needs attention.
+    /// </summary>
     [LoggerMessage(1403, LogLevel.Warning, "{Cause} {Remedy}")]
     public static partial void NeedsAttention(this ILogger log, string cause, string remedy);
 
+    /// <summary>The silo exits with code 1, because its replica has halted.</summary>
     [LoggerMessage(
         1404,
         LogLevel.Critical,
@@ -155,6 +188,9 @@ internal static partial class Log
     )]
     public static partial void StopsAfterHalt(this ILogger log, int exitCode);
 
+    /// <summary>
+    /// The silo accepts fewer connections than configured, because its limit of open files is too low.
+    /// </summary>
     [LoggerMessage(
         1405,
         LogLevel.Warning,
@@ -163,6 +199,7 @@ internal static partial class Log
     )]
     public static partial void FewOpenFiles(this ILogger log, long limit, int fitted, int wanted, int advised);
 
+    /// <summary>The silo has less memory than its budget requires (see <c>pbft docs storage</c>).</summary>
     [LoggerMessage(
         1407,
         LogLevel.Warning,
@@ -171,6 +208,7 @@ internal static partial class Log
     )]
     public static partial void LittleMemory(this ILogger log, long availableMiB, long neededMiB, long limitMiB);
 
+    /// <summary>A variable of OpenTelemetry has an unsupported value, which is ignored.</summary>
     [LoggerMessage(1408, LogLevel.Warning, "{Warning}")]
     public static partial void TelemetrySettingIgnored(this ILogger log, string warning);
 
@@ -195,6 +233,7 @@ internal static partial class Log
     )]
     public static partial void QuarantineNotKept(this ILogger log, string reason);
 
+    /// <summary>The last process ended while it ran grain calls, so the silo starts recording each call.</summary>
     [LoggerMessage(
         1463,
         LogLevel.Information,
@@ -202,6 +241,7 @@ internal static partial class Log
     )]
     public static partial void EndedDuringJob(this ILogger log);
 
+    /// <summary>A crash is pardoned, because the call has proved harmless.</summary>
     [LoggerMessage(
         1464,
         LogLevel.Information,
@@ -209,6 +249,7 @@ internal static partial class Log
     )]
     public static partial void CrashPardoned(this ILogger log, int pardons, int maxPardons);
 
+    /// <summary>The operator has ended a quarantine.</summary>
     [LoggerMessage(1465, LogLevel.Information, "The operator has ended the quarantine of {Method}")]
     public static partial void QuarantineEnded(this ILogger log, string method);
 
@@ -233,21 +274,36 @@ internal static partial class Log
     )]
     public static partial void RelayFailed(this ILogger log, Exception failure);
 
+    /// <summary>
+    /// An operator's HTTP request is about to be served. The entry has its id, the token's name (or
+    /// <c>(own account)</c> or <c>(no token)</c>), the sender's address, the method, the URL and any <c>Pbft-User</c>.
+    /// </summary>
     [LoggerMessage(1470, LogLevel.Information, "Request {Id} of {Name} from {From}: {What}")]
     public static partial void OperatorRequested(this ILogger log, string id, string name, string from, string what);
 
+    /// <summary>
+    /// A change, a backup or an ordered read has ended. The entry has the HTTP status, which is 200 even for an
+    /// interrupted download, and names what the body addressed.
+    /// </summary>
     [LoggerMessage(1471, LogLevel.Information, "Request {Id} of {Name} has ended with status {Status}{Subject}")]
     public static partial void OperatorAnswered(this ILogger log, string id, string name, int status, string subject);
 
+    /// <summary>How often a read was repeated after its entry 1470.</summary>
     [LoggerMessage(1472, LogLevel.Information, "{Count} more of {Name} from {From}: {What}")]
     public static partial void OperatorRepeated(this ILogger log, long count, string name, string from, string what);
 
+    /// <summary>
+    /// A request was refused, because its token is unknown, withdrawn or insufficient, or a client has none. The entry
+    /// has the sender's address and the route, but not the URL.
+    /// </summary>
     [LoggerMessage(1473, LogLevel.Warning, "Refused {Token} from {From} for {Route}.{More}")]
     public static partial void TokenRefused(this ILogger log, string token, string from, string route, string more);
 
+    /// <summary>How many such refusals no entry 1473 has counted.</summary>
     [LoggerMessage(1474, LogLevel.Warning, "Refused {Count} more requests with {Token}")]
     public static partial void TokensRefused(this ILogger log, string token, long count);
 
+    /// <summary>The file <c>token</c> has changed. The entry lists the operators' names.</summary>
     [LoggerMessage(1475, LogLevel.Information, "{Path} has changed. The operators are now: {Names}")]
     public static partial void TokensChanged(this ILogger log, string path, string[] names);
 

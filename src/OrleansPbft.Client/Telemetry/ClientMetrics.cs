@@ -29,15 +29,23 @@ internal static class ClientMetrics
     );
 
     private static readonly TaggedCounter Failures = Meter
-        .Counter("pbft.client.requests.failed", "{request}", "Requests that ended without an accepted result.")
+        .Counter(
+            "pbft.client.requests.failed",
+            "{request}",
+            "Requests that ended without an accepted result, by pbft.reason."
+        )
         .Declare(PbftTelemetry.Reason, FailureNames);
 
     private static readonly TaggedCounter Rejected = Meter
-        .Counter("pbft.client.envelopes.rejected", "{envelope}", "Replies that failed authentication.")
+        .Counter("pbft.client.envelopes.rejected", "{envelope}", "Replies that failed authentication, by pbft.reason.")
         .Declare(PbftTelemetry.Reason, RejectNames);
 
     private static readonly TaggedCounter Reads = Meter
-        .Counter("pbft.client.reads", "{read}", "Reads that were accepted, retried, or ordered instead, by outcome.")
+        .Counter(
+            "pbft.client.reads",
+            "{read}",
+            "Reads that were accepted, retried, or ordered instead, by pbft.outcome."
+        )
         .Declare(PbftTelemetry.Outcome, ReadNames);
 
     private static readonly TaggedCounter Retransmissions = Meter

@@ -14,19 +14,17 @@ internal static class PbftTelemetry
     /// <summary>Matches the sources of all replicas.</summary>
     internal const string AnyReplica = Name + ".replica-*";
 
-    /// <summary>The attribute for the view number, which every span of a replica has.</summary>
+    /// <summary>The view number, on every span of a replica.</summary>
     public const string View = "pbft.view";
 
-    /// <summary>The attribute for the sequence number, which every span of the agreement on one batch has.</summary>
+    /// <summary>The sequence number, on every span of a batch.</summary>
     public const string Sequence = "pbft.sequence";
 
-    /// <summary>
-    /// The replica that a span or measurement comes from. A process with only one replica also sets it on everything
-    /// that it exports.
-    /// </summary>
+    /// <summary>The replica that a span or measurement comes from.</summary>
+    /// <remarks>A process with only one replica also sets it on everything that it exports.</remarks>
     public const string Replica = "pbft.replica";
 
-    /// <summary>The grain that did the work of a span: one of <see cref="GrainNames"/>.</summary>
+    /// <summary>The grain that did the work: <c>ClientGrain</c>, <c>LeaderGrain</c> or <c>ReplicaGrain</c>.</summary>
     public const string Grain = "pbft.grain";
 
     /// <summary>Another replica that a span, an event or a measurement is about.</summary>
@@ -41,25 +39,39 @@ internal static class PbftTelemetry
     /// <summary>The first 8 hexadecimal digits of the digest of a batch or state.</summary>
     public const string Digest = "pbft.digest";
 
-    /// <summary>
-    /// The attribute for why something began, such as the reason for suspecting the primary in a view change.
-    /// </summary>
+    /// <summary>Why something began, such as a view change.</summary>
     public const string Cause = "pbft.cause";
 
     /// <summary>Why something was dropped, refused or ended.</summary>
     public const string Reason = "pbft.reason";
 
-    /// <summary>The attribute for the work that a grain call did, including nested calls, in steps.</summary>
+    /// <summary>The steps of a grain call, including its nested calls.</summary>
     internal const string Steps = "pbft.steps";
 
-    /// <summary>The attribute for the outcome of a span or measurement, such as "accepted" or "cancelled".</summary>
+    /// <summary>The outcome of a span or measurement.</summary>
     public const string Outcome = "pbft.outcome";
 
-    /// <summary>OpenTelemetry's standard attribute for the type of an error.</summary>
+    /// <summary>
+    /// The exception or error of a failed span. <c>Rejected</c> if a grain or service has refused the call.
+    /// </summary>
     public const string ErrorType = "error.type";
 
-    /// <summary>The grain type and method of a call that has no agreed outcome, without its key.</summary>
+    /// <summary>
+    /// The grain type and method of a call that failed as <c>NotAgreed</c> or <c>NotFinished</c>, without the key.
+    /// </summary>
     public const string Call = "pbft.call";
+
+    /// <summary>The primary of a new view.</summary>
+    public const string Primary = "pbft.primary";
+
+    /// <summary>The checkpoint from which a new view starts.</summary>
+    public const string Checkpoint = "pbft.checkpoint";
+
+    /// <summary>How many batches a new view proposes again.</summary>
+    public const string CarriedOver = "pbft.carried_over";
+
+    /// <summary>The size of a state transfer.</summary>
+    public const string Bytes = "pbft.bytes";
 
     /// <summary>The source of clients' spans.</summary>
     internal static readonly ActivitySource Source = new(Name);

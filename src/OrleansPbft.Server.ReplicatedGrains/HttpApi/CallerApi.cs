@@ -28,7 +28,10 @@ internal static class CallerApi
         grains
             .MapGet("/caller", GetCallerAsync)
             .AllowApplication()
-            .WithSummary("The name and the roles of the user, or else of the silo's key.");
+            .WithSummary("The name and the roles of the user, or else of the silo's key.")
+            .WithDescription(
+                "While the key of a local cluster is unnamed, the operator also gets its 'consents' to the name 'silo@DOMAIN'."
+            );
         grains
             .MapGet("/{grain}/methods", ListMethodsAsync)
             .AllowApplication()

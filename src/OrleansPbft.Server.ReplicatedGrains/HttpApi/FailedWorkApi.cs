@@ -18,21 +18,23 @@ internal static class FailedWorkApi
         var failed = endpoints.MapGroup("").WithTags("Failed work").AddEndpointFilter(GrainsApi.RequireGrainsAsync);
         failed
             .MapGet(FailedWorkPage.Path, List)
-            .WithSummary("A page of the failed one-way calls and stream items, and of the gaps, the oldest first.");
+            .WithSummary(
+                $"Up to {FailedWorkPage.Size} failed one-way calls, failed stream items and gaps, the oldest first."
+            );
         failed
             .MapPost(FailedWorkRequest.RetryPath, static (FailedWorkRequest request, HttpContext http) =>
                 DecideAsync(request, discards: false, http)
             )
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
-            .WithSummary("Runs failed work again, in the order of the ids.");
+            .WithSummary($"Runs up to {FailedWorkPage.Size} pieces of failed work again, in the order of the ids.");
         failed
             .MapPost(FailedWorkRequest.DiscardPath, static (FailedWorkRequest request, HttpContext http) =>
                 DecideAsync(request, discards: true, http)
             )
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
-            .WithSummary("Votes for this silo's member to discard failed work.");
+            .WithSummary($"Votes for this silo's member to discard up to {FailedWorkPage.Size} pieces of failed work.");
     }
 
     private static Ok<FailedWorkPage> List(SiloServices silo, string? after)

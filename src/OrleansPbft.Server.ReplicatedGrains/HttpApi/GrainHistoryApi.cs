@@ -32,7 +32,8 @@ internal static class GrainHistoryApi
             .ProducesOrderingProblems()
             .WithSummary(
                 "A receipt that proves one entry. The class must let the user, or else the silo's key, read what it reveals."
-            );
+            )
+            .WithDescription("'events' and 'values' in the body reveal those of the entry.");
     }
 
     private static Task<IResult> ReadAsync(

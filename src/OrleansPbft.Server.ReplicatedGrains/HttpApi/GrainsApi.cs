@@ -38,6 +38,9 @@ internal static class GrainsApi
             .ProducesOrderingProblems()
             .WithSummary(
                 "Calls a replicated grain. With an id, the call can be repeated before the id expires, and then returns the first result or failure."
+            )
+            .WithDescription(
+                "'args' is an object by parameter name, or an array in the parameters' current order. A number or a time with more digits than its type holds is refused."
             );
         ReceiptFilter
             .AddTo(calls.MapPost("/{grain}/{method}", CallByNameAsync))
@@ -56,7 +59,8 @@ internal static class GrainsApi
             .WithMetadata(OperatorLog.Polled)
             .WithSummary(
                 $"The last {GrainMonitor.Kept} ordered operations at this silo, newest first, with their callers, nested calls, steps and errors. Only the first {GrainOperation.MaxTracedInBatch} of each batch are kept."
-            );
+            )
+            .WithDescription("Each has its first 100 grain calls.");
         data.MapGet("/domains", static (SiloServices silo) =>
                 TypedResults.Ok(DomainDocument.AllOf(silo.Cluster.RoleAuthority))
             )
@@ -67,7 +71,8 @@ internal static class GrainsApi
             .Produces<ClientInfo[]>()
             .WithSummary(
                 "The named clients after an id, as this silo's replica stores them. An empty page ends the list."
-            );
+            )
+            .WithDescription("The history of the grain type '~names', with a domain as its key, lists the changes.");
         data.MapGet("/outcome", GetOutcomeAsync)
             .AllowApplication()
             .Produces<CallIdOutcome>()
@@ -89,11 +94,15 @@ internal static class GrainsApi
             )
             .AllowApplication()
             .Produces<MigrationStatus>()
-            .WithSummary("How far the grains of a type are migrated, and a page of those that have failed.");
+            .WithSummary("How far the grains of a type are migrated, and a page of those that have failed.")
+            .WithDescription(
+                "A page has up to 20. All but the operator need the right to read the keys, and see the errors only if they may read all states."
+            );
         data.MapGet("/{grain}/entries", ReadEntriesAsync)
             .AllowApplication()
             .Produces<EntryPageDocument>()
-            .WithSummary("A page of one of a grain's durable collections.");
+            .WithSummary("A page of one of a grain's durable collections.")
+            .WithDescription("The range parameters select the collection's keys.");
         data.MapGet("/{grain}/events", WatchAsync)
             .AllowApplication()
             .Produces<string>(contentType: "text/event-stream")
@@ -101,7 +110,7 @@ internal static class GrainsApi
                 "The events of a grain type or of one grain as server-sent events, each confirmed by f + 1 replicas."
             )
             .WithDescription(
-                "The class must let the user, or else the silo's key, read them with [AllowRead]. after or the header Last-Event-ID is the position to resume after. "
+                "The class must let the user, or else the silo's key, read them with '[AllowRead]'. 'after' or the header 'Last-Event-ID' is the position to resume after. "
                     + "A failure in the stream is an event of the type 'failure', after which the stream ends."
             );
     }

@@ -22,7 +22,10 @@ internal static class IndexesApi
             .AllowApplication()
             .Produces<IndexPage>()
             .ProducesOrderingProblems()
-            .WithSummary("A page of the grains whose indexed values are in a range, confirmed by the replicas.");
+            .WithSummary("A page of the grains whose indexed values are in a range, confirmed by the replicas.")
+            .WithDescription(
+                "With 'local' and no user, the operator reads this silo's replica instead. Other callers get 400 for that option."
+            );
         indexes
             .MapGet(
                 "/{index}/unindexed",

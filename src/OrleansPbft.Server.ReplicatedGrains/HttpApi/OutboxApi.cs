@@ -13,12 +13,17 @@ internal static class OutboxApi
         var outbox = endpoints.MapGroup("").WithTags("Outbox").AddEndpointFilter(GrainsApi.RequireGrainsAsync);
         outbox
             .MapGet(OutboxDocument.Path, List)
-            .WithSummary("A page of the requests that wait for this silo's member, the oldest first.");
+            .WithSummary(
+                $"Up to {OutboxDocument.PageSize} outbox requests that wait for this silo's member, the oldest first."
+            );
         outbox
             .MapPost(OutboxEndRequest.Path, EndAsync)
             .WithMetadata(OperationLimiter.Marker)
             .ProducesOrderingProblems()
-            .WithSummary("Ends requests that wait for this silo's member. Their grains get the status Cancelled.");
+            .WithSummary(
+                $"Ends up to {OutboxDocument.PageSize} requests that wait for this silo's member. Their grains get the status Cancelled."
+            )
+            .WithDescription("'ended' lists those that still waited.");
     }
 
     private static Ok<OutboxDocument> List(SiloServices silo, string? after)

@@ -19,22 +19,25 @@ internal static class MethodMetrics
         Publish(
             "pbft.method.calls",
             "{call}",
-            "Runs of a grain method, including failed and discarded runs.",
+            "Runs of a grain method, including failed and discarded runs, by pbft.method and pbft.call.kind.",
             static totals => totals.Calls
         );
         Publish(
             "pbft.method.time",
             "s",
-            "Time in a grain method, with loading and saving, without nested grain calls.",
+            "Time in a grain method, with loading and saving, without nested grain calls, by pbft.method and pbft.call.kind.",
             static totals => totals.Seconds
         );
-        Publish("pbft.method.steps", "{step}", "Steps of a grain method, without nested grain calls.", static totals =>
-            totals.Steps
+        Publish(
+            "pbft.method.steps",
+            "{step}",
+            "Steps of a grain method, without nested grain calls, by pbft.method and pbft.call.kind.",
+            static totals => totals.Steps
         );
         Publish(
             "pbft.method.written",
             "By",
-            "Keys and values that a grain method has stored, without nested grain calls.",
+            "Keys and values that a grain method has stored, without nested grain calls, by pbft.method and pbft.call.kind.",
             static totals => totals.BytesWritten
         );
         return profiler;

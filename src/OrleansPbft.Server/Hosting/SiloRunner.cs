@@ -91,7 +91,7 @@ internal static class SiloRunner
     private static readonly Dictionary<string, string?> Defaults = new()
     {
         ["Urls"] = PbftEndpoints.DefaultUrls,
-        [EndpointSettings.ShutdownTimeoutKey] = "20", // Kubernetes kills after 30 s
+        [EndpointSettings.ShutdownTimeoutKey] = $"{EndpointSettings.DefaultShutdownSeconds}",
         ["Logging:LogLevel:Microsoft.Extensions.Diagnostics.HealthChecks"] = "None", // else an error for each probe that fails
         ["Logging:LogLevel:Microsoft.AspNetCore"] = "Warning",
         ["Logging:LogLevel:Microsoft.AspNetCore.Server.Kestrel.Connections"] = "Error",

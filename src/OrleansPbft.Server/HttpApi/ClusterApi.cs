@@ -18,6 +18,9 @@ internal static class ClusterApi
             .Produces<ClusterDocument>()
             .WithSummary(
                 "The replicas' keys and everything else that clients must know about the cluster. A client that trusts this answer trusts this silo."
+            )
+            .WithDescription(
+                "Unless the cluster is local, 'epochs' has the certificates that lead from 'founding' to 'configuration'."
             );
         group
             .MapGet(StatusDocument.Path, static (SiloServices silo, CancellationToken cancelled) =>
@@ -37,7 +40,9 @@ internal static class ClusterApi
             .MapGet("/v1/replicas/{id:int}", ReadReplicaAsync)
             .Produces<ReplicaStatusDocument>()
             .ProducesProblem(StatusCodes.Status404NotFound)
-            .WithSummary("The status that one replica reports.");
+            .WithSummary(
+                "The status of one replica, with its rejected and ignored messages and its accusations, by reason."
+            );
         group
             .MapGet("/v1/replicas/{id:int}/log", ReadLogAsync)
             .Produces<MessageLogDocument>()
@@ -45,7 +50,8 @@ internal static class ClusterApi
             .ProducesProblem(StatusCodes.Status503ServiceUnavailable)
             .WithSummary(
                 "The message log of one replica: the view, digest, phase and votes of each slot above its stable checkpoint."
-            );
+            )
+            .WithDescription("It shows only the votes of the replica's current view.");
     }
 
     /// <summary>Gets the status of all replicas, with the details that only this silo's operator may see.</summary>

@@ -25,10 +25,10 @@ internal static class EventsApi
                 "The recent events in words, newest last. A request that accepts text/event-stream gets a stream of new ones."
             )
             .WithDescription(
-                $"limit is 1 to {ProtocolHistory.EventsKept} ({EventListDocument.LimitDefault}). "
-                    + "A stream has four kinds of events. status: a status document, at once and after every change. "
-                    + "live: a live document, every second. protocol: an event. trace: an item of the list of traces, for some of the newest. "
-                    + "With Last-Event-ID, or after in the query, the protocol events after that one come first, as far as they are kept."
+                $"'limit' is 1 to {ProtocolHistory.EventsKept} ({EventListDocument.LimitDefault}). "
+                    + "A stream has 'status' at once and after every change, 'live' every second, "
+                    + "'protocol' for each event, and 'trace' for some of the newest traces. "
+                    + "'Last-Event-ID' or 'after' resumes after a protocol event, as far as events are kept."
             );
 
     private static async Task<IResult> ReadAsync(

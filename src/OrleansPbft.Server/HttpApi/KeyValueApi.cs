@@ -28,23 +28,21 @@ internal static class KeyValueApi
             .ProducesProblem(StatusCodes.Status409Conflict)
             .ProducesOrderingProblems()
             .WithSummary(
-                "Writes an entry. With ifVersion only if it has that version, where 0 means that it must not exist."
+                "Writes an entry. With 'ifVersion' only if it has that version, where 0 means that it must not exist."
             );
         store
             .MapGet("/{key}", GetAsync)
             .Produces<EntryRead>()
             .ProducesProblem(StatusCodes.Status404NotFound)
             .ProducesOrderingProblems()
-            .WithSummary(
-                "Reads an entry. The answer includes every write that was answered before. q replicas are asked, or the read is ordered."
-            );
+            .WithSummary("Reads an entry. The answer includes every write that was answered before.");
         store
             .MapDelete("/{key}", DeleteAsync)
             .Produces<EntryDeleted>()
             .ProducesProblem(StatusCodes.Status404NotFound)
             .ProducesProblem(StatusCodes.Status409Conflict)
             .ProducesOrderingProblems()
-            .WithSummary("Deletes an entry. With ifVersion only if it has that version.");
+            .WithSummary("Deletes an entry. With 'ifVersion' only if it has that version.");
         store
             .MapPost("/{key}/increment", IncrementAsync)
             .Produces<EntryIncremented>()

@@ -26,14 +26,15 @@ internal static class LedgerApi
             .Produces<string>(contentType: "text/plain")
             .ProducesOrderingProblems()
             .WithSummary(
-                "The receipt of the operation with this ledgerIndex: a C2SP tlog-proof that a quorum has signed."
+                "The receipt of the operation with this 'ledgerIndex': a C2SP tlog-proof that a quorum has signed."
             );
         ledger
             .MapGet("/receipts/{sequence:long}/{operation:int}", FindReceiptAsync)
             .Produces<string>(contentType: "text/plain")
             .ProducesProblem(StatusCodes.Status404NotFound)
             .ProducesOrderingProblems()
-            .WithSummary("The receipt of the call that an event, or an entry of a grain's history, comes from.");
+            .WithSummary("The receipt of the call that an event, or an entry of a grain's history, comes from.")
+            .WithDescription("404 if the ledger does not retain that call.");
         ledger
             .MapGet("/history", GetHistoryAsync)
             .ProducesProblem(StatusCodes.Status400BadRequest)

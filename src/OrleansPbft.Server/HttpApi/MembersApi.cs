@@ -17,7 +17,7 @@ internal static class MembersApi
         group
             .MapGet(MembersDocument.Path, Describe)
             .Produces<MembersDocument>()
-            .WithSummary("The members, the open proposals and the past epochs, as this silo knows them.");
+            .WithSummary("The members, the open proposals and the last 100 epochs, as this silo knows them.");
         group
             .MapGet(ClusterFile.EpochsPath, static (SiloServices silo, long from = 0) =>
                 TypedResults.Bytes(silo.Cluster.EncodeEpochs(from), "application/json")
@@ -40,7 +40,8 @@ internal static class MembersApi
             .ProducesOrderingProblems()
             .WithSummary(
                 "Allows a client, with the silo's key. 'consent' is the client's signed agreement to be listed."
-            );
+            )
+            .WithDescription("400 if the replicas refuse, or the cluster has no access list.");
         group
             .MapDelete(
                 MemberPaths.Clients + "/{id}",
@@ -53,7 +54,7 @@ internal static class MembersApi
             .MapPost(MemberPaths.Backup, BackUpAsync)
             .WithTags("Members")
             .WithSummary(
-                $"The certified state, as a file. With 'allowStale' also one that is behind the cluster. The header {MemberPaths.MissingHeader} says by how many batches."
+                $"A backup file. With 'allowStale' also one that is or may be behind the cluster. The header {MemberPaths.MissingHeader} says by how many batches, or 'unknown'."
             );
     }
 

@@ -13,8 +13,70 @@ namespace OrleansPbft.Server;
 /// </summary>
 /// <remarks>
 /// The property <c>code</c> is machine-readable. <c>mayHaveExecuted</c> is true if the operation may have executed in
-/// spite of the error.
+/// spite of the error. The elements below become docs/reference/errors.md.
 /// </remarks>
+/// <error status="400" codes="malformed rejected unknown-mode">
+/// The request, the operation or the fault to inject is invalid, a call writes too much, or the state is full.
+/// </error>
+/// <error status="401" codes="token-required token-wrong">
+/// The request needs the silo's token (see <c>pbft docs http-security</c>).
+/// </error>
+/// <error status="403" codes="forbidden">
+/// The caller lacks a role or the right to read, the silo may not act for this user, or the grain threw an
+/// <c>UnauthorizedAccessException</c>.
+/// </error>
+/// <error status="403" codes="operator-only">The token of an application or a client does not reach this path.</error>
+/// <error status="403" codes="faults-disabled">Fault injection is disabled.</error>
+/// <error status="403" codes="no-token">The API is open only to the silo's own machine.</error>
+/// <error status="403" codes="cross-site">The request came from a web page of another site.</error>
+/// <error status="404" codes="not-found">The path or the entry does not exist.</error>
+/// <error status="404" codes="other-service">The cluster does not replicate this service.</error>
+/// <error status="404" codes="local-cluster">A local cluster has no members and no epochs.</error>
+/// <error status="404" codes="no-ledger">The cluster keeps no ledger. Nothing was sent to the replicas.</error>
+/// <error status="405 415" codes="malformed">
+/// The path does not support the method, or the body's media type, charset or encoding.
+/// </error>
+/// <error status="409" codes="call-id-conflict">As <c>PbftCallIdConflictException</c>.</error>
+/// <error status="409" codes="result-dropped">
+/// The operation was executed once, but its result is not retained. Do not send it again.
+/// </error>
+/// <error status="409" codes="no-state">This silo has no certified state to back up. Ask another member.</error>
+/// <error status="409" codes="stale-backup">
+/// This silo's certified state is behind, or the cluster does not reply. Ask another member, or pass <c>allowStale</c>.
+/// </error>
+/// <error status="409" codes="federation">
+/// A client tried to reach a federation through one silo. Connect to all replicas, with a client folder.
+/// </error>
+/// <error status="409" codes="other-key">The silo's voting key does not match the fingerprint.</error>
+/// <error status="409" codes="conflict not-a-number overflow">
+/// The entry has another version, is not a number, or would overflow. Nothing changed. <c>version</c> is its current
+/// version.
+/// </error>
+/// <error status="410" codes="events-expired">As <c>PbftEventsExpiredException</c>.</error>
+/// <error status="413" codes="too-large">
+/// The request exceeds <c>MaxRequestBytes</c>, or a value exceeds 65,536 bytes.
+/// </error>
+/// <error status="421" codes="wrong-host">The silo does not know the request's host name.</error>
+/// <error status="422" codes="not-agreed not-finished failed">
+/// The replicas did not agree on the grain call, or could not finish it, or the service failed at all replicas. Nothing
+/// changed. After <c>not-finished</c>, a later attempt may succeed.
+/// </error>
+/// <error status="429" codes="busy outcome-unknown">
+/// Too many requests are waiting. <c>Retry-After</c> says how long to wait.
+/// </error>
+/// <error status="500" codes="failure">The silo failed, and its log says why. The outcome is unknown.</error>
+/// <error status="503" codes="repairing">
+/// The request reads this silo's replica, which is repairing its state. Ask another member, or try later.
+/// </error>
+/// <error status="503" codes="index-not-ready">As <c>PbftIndexNotReadyException</c>.</error>
+/// <error status="503" codes="migration-pending">As <c>PbftMigrationPendingException</c>.</error>
+/// <error status="503" codes="outcome-unknown">
+/// Repeat the grain call with the same id. <c>detail</c> says how this attempt ended.
+/// </error>
+/// <error status="503" codes="no-quorum session-lost unreachable unavailable">
+/// The silo got no result on which f + 1 replicas agree. <c>mayHaveExecuted</c> says whether the operation may have
+/// taken effect.
+/// </error>
 internal sealed class ProblemMapper : IExceptionHandler, IProblemDetailsWriter
 {
     /// <summary>Limits the silo's own messages. The replicas limit theirs, and those of grains.</summary>

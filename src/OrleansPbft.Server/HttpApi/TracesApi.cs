@@ -24,20 +24,20 @@ internal static class TracesApi
             .Produces<TraceListDocument>()
             .ProducesProblem(StatusCodes.Status400BadRequest)
             .ProducesProblem(StatusCodes.Status404NotFound)
-            .WithSummary("The newest batches, view changes and checkpoints, newest first.")
+            .WithSummary("The newest 256 batches, 32 view changes and 64 checkpoints, newest first.")
             .WithDescription(
-                $"limit is 1 to {MaxLimit} ({TraceListDocument.LimitDefault}); kind is one of {string.Join(", ", Kinds)}, or left out for all of them."
+                $"'limit' is 1 to {MaxLimit} ({TraceListDocument.LimitDefault}); 'kind' is one of {string.Join(", ", Kinds)}, or left out for all of them."
             );
         group
             .MapGet(TraceListDocument.Path + "/{id}", FindAsync)
             .Produces<TraceDocument>()
             .ProducesProblem(StatusCodes.Status404NotFound)
             .WithSummary(
-                "A message sequence diagram of one of them: who sent what to whom, when it was sent and when it arrived, and which messages are missing or false."
+                "A message sequence diagram of one trace: who sent what to whom and when, and which messages are missing or false."
             )
             .WithDescription(
-                "id is n and a sequence number (n17), v and a new view (v3), c and a checkpoint's number (c128), or last for the newest request. "
-                    + "Times are in microseconds after start, by this silo's clock. The diagram shows what the replicas of this silo, or of its Orleans cluster, sent and received. "
+                "'id' is a batch ('n17'), a new view ('v3'), a checkpoint ('c128'), or 'last' for the newest request. "
+                    + "Times are in microseconds after 'start', by this silo's clock. The diagram shows what the replicas of this silo, or of its Orleans cluster, sent and received. "
                     + "Of a request only the arrival is known, and of a reply only when it was sent."
             );
     }

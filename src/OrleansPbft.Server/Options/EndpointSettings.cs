@@ -9,7 +9,8 @@ namespace OrleansPbft.Server;
 internal sealed class LinksOptions
 {
     /// <summary>
-    /// Where the silo listens for the TLS connections of peers and clients; empty to use its address in cluster.json.
+    /// Where the silo of a federation listens for peers and clients, such as <c>[::]:7000</c> for IPv6 and IPv4. By
+    /// default its address in <c>cluster.json</c>.
     /// </summary>
     public string Listen { get; set; } = "";
 }
@@ -18,22 +19,25 @@ internal sealed class LinksOptions
 internal sealed class SilosOptions
 {
     /// <summary>
-    /// The file with Orleans' membership table, relative to the <c>--config</c> folder; empty if the silos share no
-    /// Orleans cluster.
+    /// The file that lists the silos of an Orleans cluster on this machine, relative to the <c>--config</c> folder.
+    /// Without it, a member is in a federation.
     /// </summary>
     public string File { get; set; } = "";
 
-    /// <summary>The port for Orleans clients is the port for other silos plus this offset.</summary>
+    /// <summary>How far the port for Orleans clients is above the member's port.</summary>
     public int GatewayPortOffset { get; set; } = 1000;
 }
 
 /// <summary>Reads and validates the settings that the web server needs before the service container is built.</summary>
 internal sealed class EndpointSettings
 {
-    /// <summary>The setting of .NET for the time that a host may take to stop.</summary>
+    /// <summary>How long a dedicated silo may take to stop.</summary>
     public const string ShutdownTimeoutKey = "ShutdownTimeoutSeconds";
 
-    private const string UrlsKey = "Urls";
+    public const int DefaultShutdownSeconds = 20; // Kubernetes kills after 30 s
+
+    /// <summary>Where the silo serves the dashboard, the HTTP API and clients, separated by ';'.</summary>
+    public const string UrlsKey = "Urls";
     private const string LogLevelKey = "LogLevel";
 
     /// <summary>The names that arguments can begin with, after the dashes.</summary>

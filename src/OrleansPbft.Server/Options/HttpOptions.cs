@@ -5,33 +5,37 @@ internal sealed class HttpOptions
 {
     public const string Section = "Http";
 
-    /// <summary>
-    /// The maximum number of connections at each address of the silo. At the limit, a new connection evicts an idle
-    /// connection.
-    /// </summary>
+    /// <summary>The most connections at each address. A low limit of open files lowers it.</summary>
+    /// <remarks>At the limit, a new connection evicts an idle connection.</remarks>
     public int MaxConnections { get; set; } = 2048;
 
-    /// <summary>The maximum number of concurrent operations of the HTTP API. Further requests get status 429.</summary>
+    /// <summary>The most concurrent operations of the HTTP API, including reads of grains.</summary>
+    /// <remarks>Further requests get status 429.</remarks>
     public int MaxOperationsInFlight { get; set; } = 512;
 
     /// <summary>How long a connection may be open without a request.</summary>
     public TimeSpan KeepAliveTimeout { get; set; } = TimeSpan.FromMinutes(1);
 
-    /// <summary>
-    /// The maximum number of concurrent listeners to <c>/v1/events</c>. Further listeners get status 429.
-    /// </summary>
+    /// <summary>The most concurrent subscribers to <c>/v1/events</c>.</summary>
+    /// <remarks>Further listeners get status 429.</remarks>
     public int MaxEventStreams { get; set; } = 16;
 
     /// <summary>
-    /// The bearer tokens of the silo's operators, one on each line, each optionally after a name and a space. If there
-    /// is none, the silo makes one for its own account.
+    /// The operators' bearer tokens, one on each line (see <c>pbft docs http-security</c>). A token has 16 to 256
+    /// visible characters, optionally after a name of up to 15 and a space. <c>#</c> begins a comment line. By default
+    /// the member's file <c>token</c>, or else a token that the silo makes for its own account.
     /// </summary>
     public string Token { get; set; } = "";
 
-    /// <summary>The bearer token that reaches only grains, under their rules of access; empty for none.</summary>
+    /// <summary>
+    /// The bearer token that reaches only grains. By default the member's file <c>application-token</c>.
+    /// </summary>
     public string ApplicationToken { get; set; } = "";
 
-    /// <summary>The bearer tokens that reach only the client port, in the form of <see cref="Token"/>.</summary>
+    /// <summary>
+    /// The bearer tokens that reach only the client port, one on each line. By default the member's file
+    /// <c>client-token</c>.
+    /// </summary>
     public string ClientToken { get; set; } = "";
 
     /// <summary>

@@ -27,9 +27,7 @@ public sealed class PbftOptions
     internal static readonly string[] ForeignSections = ["Client", "Http", "Links", "Silos"];
 
     /// <summary>n, the number of replicas.</summary>
-    /// <value>
-    /// 4 by default, the smallest cluster that survives one Byzantine replica. 4 to 64, or 1 for development.
-    /// </value>
+    /// <value>4 by default; 4 to 64, or 1 for development. Four replicas survive one Byzantine replica.</value>
     public int Replicas { get; set; } = 4;
 
     /// <summary>The services to replicate, from <see cref="PbftServices"/>. Its setting is <c>Pbft:Service</c>.</summary>
@@ -43,8 +41,11 @@ public sealed class PbftOptions
     /// <value>Empty by default, so nobody can have roles.</value>
     public IReadOnlyList<RoleAuthorityOptions> RoleAuthorities { get; set; } = [];
 
-    /// <summary>How many MiB of the ledger each replica retains (see <c>pbft docs receipts</c>).</summary>
-    /// <value>0 by default, for no ledger. It cannot change from or to 0 after the first start.</value>
+    /// <summary>
+    /// How many MiB of the ledger each replica retains (see <c>pbft docs receipts</c>). 0 disables the ledger. An
+    /// existing cluster cannot change it from or to 0.
+    /// </summary>
+    /// <value>0 by default.</value>
     public int LedgerMiB
     {
         get => Protocol.LedgerMiB;
@@ -59,7 +60,9 @@ public sealed class PbftOptions
         set => Protocol.MaxStateMiB = value;
     }
 
-    /// <summary>For how many seconds a grain call with an id can be repeated without running again.</summary>
+    /// <summary>
+    /// How long a grain call with an id can be repeated without running again. A change applies to later calls.
+    /// </summary>
     /// <value>86,400 (a day) by default; 60 or more.</value>
     public int CallIdRetentionSeconds
     {
@@ -67,7 +70,10 @@ public sealed class PbftOptions
         set => Protocol.CallIdRetentionSeconds = value;
     }
 
-    /// <summary><see cref="Services"/> as the text of a setting.</summary>
+    /// <summary>
+    /// The services to replicate, separated by commas. By default <c>Grains</c> if the program has replicated grains,
+    /// otherwise <c>KeyValueStore</c>.
+    /// </summary>
     [Setting]
     internal string Service
     {
@@ -75,7 +81,10 @@ public sealed class PbftOptions
         set => Services = value.Length == 0 ? [] : value.Split(',');
     }
 
-    /// <summary><see cref="AllowedRemovals"/> as the text of a setting.</summary>
+    /// <summary>
+    /// The removals that a new build of a local cluster may make, separated by commas, or <c>*</c> for all (see
+    /// <c>pbft docs upgrades</c>). Other clusters ignore it.
+    /// </summary>
     [Setting]
     internal string AllowRemovals
     {
@@ -83,7 +92,11 @@ public sealed class PbftOptions
         set => AllowedRemovals = value.Length == 0 ? [] : value.Split(',');
     }
 
-    /// <summary><see cref="RoleAuthorities"/> as the text of a setting (<see cref="RoleAuthorityList"/>).</summary>
+    /// <summary>
+    /// The ids of the clients that may assign names and roles, separated by commas. Or domains such as
+    /// <c>domain=bank keys=ID roles=teller</c>, separated by semicolons (see <c>pbft docs domains</c>). A local cluster
+    /// with journals cannot change it.
+    /// </summary>
     [Setting]
     internal string RoleAuthority
     {
@@ -97,10 +110,7 @@ public sealed class PbftOptions
         }
     }
 
-    /// <summary>
-    /// How long a replica uses one session key (the Diffie-Hellman key from which its MAC keys are derived) before
-    /// replacing it.
-    /// </summary>
+    /// <summary>How long a replica uses one session key, from which its MAC keys are derived.</summary>
     /// <value>1 h by default; 1 s to 7 days. Replicas may use different values.</value>
     [Setting]
     internal TimeSpan SessionKeyLifetime { get; set; } = TimeSpan.FromHours(1);
@@ -114,20 +124,23 @@ public sealed class PbftOptions
     internal ProtocolOptions Protocol { get; set; } = new() { Cluster = new(4) };
 
     /// <summary>
-    /// How long the PBFT clients inside this silo, which the HTTP API also uses, wait for f + 1 equal replies.
+    /// How long the HTTP API and client grains wait for f + 1 equal replies. Orleans' <c>ResponseTimeout</c> (30 s)
+    /// also limits a client grain's call.
     /// </summary>
     /// <value>20 s by default; above 0, at most 1 h.</value>
     [Setting]
     internal TimeSpan ClientTimeout { get; set; } = TimeLimits.Client;
 
     /// <summary>
-    /// The directory for the replicas' journals (write-ahead logs) and stored state, which let any or all replicas
-    /// restart without losing data. The directory is created if it does not exist.
+    /// The directory for the replicas' journals, stored state and voting keys. <c>PbftHost.Run</c> uses
+    /// <c>pbft-data</c> in the working directory, and a member uses <c>journal</c> in its folder.
+    /// <c>AddPbftLocalCluster</c> has no default. With <c>:memory:</c>, each start makes a new local cluster that
+    /// stores nothing.
     /// </summary>
+    /// <remarks>The journals let all replicas restart without losing data. A missing directory is created.</remarks>
     /// <value>
-    /// For a local cluster: a path relative to the working directory, or <see cref="InMemory"/>. <see cref="PbftHost"/>
-    /// uses <c>pbft-data</c> by default, and any other host must choose. For a member: relative to its folder, and
-    /// <c>journal</c> by default.
+    /// For a local cluster, a path relative to the working directory, or <see cref="InMemory"/>. For a member, a path
+    /// relative to its folder.
     /// </value>
     public string JournalDirectory { get; set; } = "";
 
@@ -147,10 +160,8 @@ public sealed class PbftOptions
     /// </value>
     public IReadOnlyList<string> AllowedRemovals { get; set; } = [];
 
-    /// <summary>
-    /// About how many MiB of stored state a replica caches in memory for each service. All replicated grains together
-    /// are one service. Replicas may use different values.
-    /// </summary>
+    /// <summary>About how many MiB of state a replica caches for each service, such as all grains together.</summary>
+    /// <remarks>Replicas may use different values.</remarks>
     /// <value>64 by default; 1 or more.</value>
     public int StateCacheMiB { get; set; } = 64;
 
@@ -194,22 +205,17 @@ public sealed class PbftOptions
 /// <summary>The section <c>Pbft:Telemetry</c>.</summary>
 public sealed class TelemetryOptions
 {
-    /// <summary>
-    /// Whether finished spans are written to the console. This works only in the Development environment.
-    /// </summary>
+    /// <summary>Whether spans are printed, in the Development environment only.</summary>
     /// <value>False by default.</value>
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public bool Console { get; set; }
 
-    /// <summary>The share of requests to trace, among those that arrive without a trace context.</summary>
+    /// <summary>The share of requests without a trace context that the console or <c>PbftHost.Run</c> traces.</summary>
     /// <value>0.01 by default, which is 1 %. From 0 (none) to 1 (all).</value>
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     public double SampleRatio { get; set; } = 0.01;
 
-    /// <summary>
-    /// Whether replicas record what they receive, do and send. The diagrams of <c>/v1/traces</c>, the events and the
-    /// rates of the HTTP API require this recording.
-    /// </summary>
+    /// <summary>Whether replicas record what <c>/v1/traces</c>, <c>/v1/events</c> and <c>/v1/live</c> show.</summary>
     /// <value>True by default. Recording uses about 1 MB for each replica at n = 4, and 3 MB at n = 64.</value>
     public bool Recorder { get; set; } = true;
 }
@@ -218,8 +224,7 @@ public sealed class TelemetryOptions
 public sealed class MonitoringOptions
 {
     /// <summary>
-    /// Where the silo serves <c>/health/live</c>, <c>/health/ready</c> and <c>/metrics</c> to anybody, and nothing
-    /// else.
+    /// Where the silo serves its health and <c>/metrics</c> to anybody, such as <c>http://0.0.0.0:9464</c>.
     /// </summary>
     /// <value>
     /// An address such as http://0.0.0.0:9464, or several separated by ';'. Empty by default, which turns this server
@@ -231,11 +236,11 @@ public sealed class MonitoringOptions
 /// <summary>The section <c>Pbft:FaultInjection</c>.</summary>
 public sealed class FaultInjectionOptions
 {
-    /// <summary>Whether faults can be injected into replicas while they run.</summary>
+    /// <summary>Whether faults can be injected into replicas. The Development environment turns this on.</summary>
     /// <value>True by default in the Development environment, false in every other.</value>
     public bool Enabled { get; set; }
 
-    /// <summary>How far this silo's clock is set ahead of the machine's. A negative offset puts it behind.</summary>
+    /// <summary>How far <c>PbftHost.Run</c> sets the silo's clock ahead, or behind if negative.</summary>
     /// <value>0 by default; at most one day, ahead or behind. Needs <see cref="Enabled"/>.</value>
     /// <remarks>Only a silo that <see cref="PbftHost.Run"/> hosts applies this setting.</remarks>
     [Setting]

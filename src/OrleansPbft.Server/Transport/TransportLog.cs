@@ -24,9 +24,11 @@ internal static partial class TransportLog
         string sockets
     );
 
+    /// <summary>A link to a peer cannot be opened. The level depends on the cause.</summary>
     [LoggerMessage(EventId = 3202, Message = "{Problem}")]
     public static partial void NoLink(this ILogger log, LogLevel level, string problem);
 
+    /// <summary>A link to a peer has ended. The level depends on the cause.</summary>
     [LoggerMessage(EventId = 3204, Message = "{Problem}")]
     public static partial void LinkEnded(this ILogger log, LogLevel level, string problem);
 
@@ -64,6 +66,7 @@ internal static partial class TransportLog
     )]
     public static partial void NothingAsked(this ILogger log, System.Net.EndPoint? address, string cause, long unsaid);
 
+    /// <summary>Two processes run as the same peer.</summary>
     [LoggerMessage(3208, LogLevel.Error, "{Problem}")]
     public static partial void PeerRunsTwice(this ILogger log, string problem);
 }

@@ -5,9 +5,8 @@ using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Tests.Support;
 using OrleansPbft.Server;
 using OrleansPbft.Server.Tests;
-using OrleansPbft.Server.Tests.Support;
-using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Services;
+using OrleansPbft.Tests.Reference;
 
 namespace OrleansPbft.Tests.Api;
 
@@ -28,7 +27,8 @@ internal static partial class CurrentApi
             .. Of("cluster-option", AgreedParameters.Names),
             .. Of("route", await RoutesAsync()),
             .. Of("built-in-error", BuiltInErrorTexts.ByCode.Keys),
-            .. Codes(),
+            .. Of("error", ErrorCodes()),
+            .. Of("finding", DiagnosisReferenceTests.FindingCodes),
         ];
         return new(lines, StringComparer.Ordinal);
     }
@@ -38,7 +38,8 @@ internal static partial class CurrentApi
 
     /// <summary>The build fails unless these files match the code.</summary>
     private static IEnumerable<string> Members() =>
-        Files("src", "PublicAPI.*.txt")
+        ShippedSource
+            .Files("src", "PublicAPI.*.txt")
             .GroupBy(Path.GetDirectoryName)
             .Select(static project => project.SelectMany(File.ReadLines).ToHashSet())
             .SelectMany(static lines =>
@@ -50,73 +51,32 @@ internal static partial class CurrentApi
     private static IEnumerable<string> OptionsOf(Command command) =>
         Of(NameOf(command), command.Options.SelectMany(static option => option.Aliases.Prepend(option.Name)));
 
-    /// <summary>Asks a member of a federation, because it maps the routes of every kind of cluster.</summary>
-    private static async Task<string[]> RoutesAsync()
-    {
-        var folders = Directory.CreateTempSubdirectory("orleanspbft-api-");
-        try
-        {
-            var founded = TestMembers.Found(["a"], addresses: LinkedCluster.FreeAddresses(1));
-            await using var silo = await TestSilo.StartMemberAsync(
-                MemberFolder.Make(folders, founded, "a"),
-                static builder => builder.AddService<KeyValueStore>()
-            );
-            return
-            [
-                .. from endpoint in silo.Server.Endpoints.OfType<RouteEndpoint>()
-                let path = "/" + Parameter().Replace(endpoint.RoutePattern.RawText!, "{}").Trim('/')
-                where !DashboardFile().IsMatch(path)
-                from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? ["GET"]
-                select $"{method} {path}",
-                $"GET {MonitoringServer.MetricsPath}", // a server of its own, which MonitoringTests asks
-            ];
-        }
-        finally
-        {
-            folders.Delete(recursive: true);
-        }
-    }
-
-    /// <summary>
-    /// These codes have no table in the source. So a code counts while the reference lists it, or an exception has it,
-    /// and the source has a literal that can produce it.
-    /// </summary>
-    private static IEnumerable<string> Codes()
-    {
-        var produced = LiteralsIn([.. Files("src", "*.cs"), .. Files("client", "*.cs")]);
-        string[] errors =
+    private static async Task<string[]> RoutesAsync() =>
         [
-            .. CodesIn("errors.md", "HTTP errors", column: 2),
-            .. CodesIn("console.md", "Exit codes", column: 3),
-            .. LiteralsIn(Files("src", "Pbft*Exception.cs")),
+            .. from endpoint in (await ServedApi.OfMemberAsync()).Endpoints
+            let path = "/" + Parameter().Replace(endpoint.RoutePattern.RawText!, "{}").Trim('/')
+            where !DashboardFile().IsMatch(path)
+            from method in endpoint.Metadata.GetMetadata<IHttpMethodMetadata>()?.HttpMethods ?? ["GET"]
+            select $"{method} {path}",
+            $"GET {MonitoringServer.MetricsPath}", // a server of its own, which MonitoringTests asks
         ];
-        var findings = CodesIn("diagnosis.md", "Findings of the doctor", column: 1);
-        return [.. Of("error", errors.Intersect(produced)), .. Of("finding", findings.Intersect(produced))];
-    }
 
-    private static IEnumerable<string> CodesIn(string page, string heading, int column) =>
-        File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", page))
-            .SkipWhile(line => line != $"## {heading}")
+    private static IEnumerable<string> ErrorCodes() =>
+        [
+            .. ErrorReferenceTests.HttpCodes,
+            .. ShippedSource.CodesIn(ShippedSource.Files("src", "Pbft*Exception.cs")),
+            .. ConsoleCodes()
+                .Intersect(ShippedSource.CodesIn([.. ShippedSource.Files("src"), .. ShippedSource.Files("client")])),
+        ];
+
+    /// <summary>The console's own codes have no table in the source, so they come from the manual.</summary>
+    private static IEnumerable<string> ConsoleCodes() =>
+        File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "console.md"))
+            .SkipWhile(static line => line != "## Exit codes")
             .SkipWhile(static line => !line.StartsWith("|-", StringComparison.Ordinal))
             .TakeWhile(static line => line.StartsWith('|'))
-            .SelectMany(row => row.Split('|')[column].Split(',', StringSplitOptions.TrimEntries))
+            .SelectMany(static row => row.Split('|')[3].Split(',', StringSplitOptions.TrimEntries))
             .Select(static code => code.Trim('`'));
-
-    private static HashSet<string> LiteralsIn(IEnumerable<string> files) =>
-        [
-            .. files
-                .SelectMany(File.ReadLines)
-                .Where(static line => !line.TrimStart().StartsWith("//", StringComparison.Ordinal))
-                .SelectMany(static line => ProducedCode().Matches(line))
-                .Select(static literal => literal.Groups[1].Value),
-        ];
-
-    private static IEnumerable<string> Files(string folder, string pattern) =>
-        Repository.FilesBelow(Path.Combine(Repository.Root, folder), pattern);
-
-    /// <summary>A literal in a pattern or a comparison only reads a code.</summary>
-    [GeneratedRegex("""(?<!(?:\bis|\bor|\bnot|\bcase|[=!]=|Code:) )"([a-z][a-z-]*)"(?! =>| or | when )""")]
-    private static partial Regex ProducedCode();
 
     /// <summary>Callers see neither the name nor the constraints of a route's parameter.</summary>
     [GeneratedRegex("{[^}]*}")]

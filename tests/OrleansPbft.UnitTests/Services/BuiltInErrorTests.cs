@@ -1,5 +1,4 @@
 using System.Text;
-using System.Text.RegularExpressions;
 using OrleansPbft.Core;
 using OrleansPbft.Tests;
 
@@ -8,28 +7,6 @@ namespace OrleansPbft.Services.Tests;
 /// <summary>The built-in services replicate codes, and only the client turns them into sentences.</summary>
 public sealed class BuiltInErrorTests
 {
-    [Fact]
-    public void The_reference_lists_exactly_the_codes() =>
-        Assert.Equal(
-            BuiltInErrorTexts.ByCode.Keys.Order(StringComparer.Ordinal).ToArray(),
-            ReadReference().Keys.Order(StringComparer.Ordinal).ToArray()
-        );
-
-    [Fact]
-    public void Each_sentence_shows_exactly_the_arguments_that_the_reference_lists()
-    {
-        foreach (var (code, count) in ReadReference())
-        {
-            var arguments = Enumerable.Range(0, count + 1).Select(static i => (object?)$"<{i}>").ToArray();
-
-            var sentence = new BuiltInError(code, arguments).ToString();
-
-            for (var i = 0; i <= count; i++)
-                Assert.True(sentence.Contains($"<{i}>", StringComparison.Ordinal) == (i < count), sentence);
-            Assert.DoesNotContain("...", sentence, StringComparison.Ordinal);
-        }
-    }
-
     [Fact]
     public void A_sentence_abridges_long_arguments_and_lists_but_the_replicated_bytes_stay_whole()
     {
@@ -100,17 +77,4 @@ public sealed class BuiltInErrorTests
 
     private static string MessageOf(OperationResult result) =>
         Assert.Throws<PbftOperationException>(() => _ = PbftOperationException.ThrowUnlessDone(result)).Message;
-
-    /// <summary>Reads the number of arguments for each code.</summary>
-    private static Dictionary<string, int> ReadReference() =>
-        File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "errors.md"))
-            .SkipWhile(static line => line != "## Errors of built-in services")
-            .Skip(1)
-            .TakeWhile(static line => !line.StartsWith('#'))
-            .Select(static line => Regex.Match(line, @"^\|[^|]+\| `([a-z0-9-]+)` \|([^|]*)\|$"))
-            .Where(static row => row.Success)
-            .ToDictionary(
-                static row => row.Groups[1].Value,
-                static row => row.Groups[2].Value.Trim().Split(',', StringSplitOptions.RemoveEmptyEntries).Length
-            );
 }

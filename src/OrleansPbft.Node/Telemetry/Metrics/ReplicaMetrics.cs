@@ -48,7 +48,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
 
     private readonly Histogram<double> _phases = meter.Durations(
         "pbft.phase.duration",
-        "How long a slot was in a phase, by phase: endorse, pre-prepare, prepare, commit, execute."
+        "How long a slot was in a phase, by pbft.phase: endorse, pre-prepare, prepare, commit, execute."
     );
     private readonly Histogram<long> _batchSizes = meter.CreateHistogram(
         "pbft.batch.size",
@@ -60,12 +60,12 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _rejected = meter.Counter(
         "pbft.envelopes.rejected",
         "{envelope}",
-        "Envelopes dropped before they reached the protocol, by reason."
+        "Envelopes dropped before they reached the protocol, by pbft.reason."
     );
     private readonly TaggedCounter _ignored = meter.Counter(
         "pbft.inputs.ignored",
         "{input}",
-        "Authenticated inputs that the protocol ignored, by reason."
+        "Authenticated inputs that the protocol ignored, by pbft.reason."
     );
     private readonly TaggedCounter _busy = meter.Counter(
         "pbft.requests.refused",
@@ -80,12 +80,12 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _callProblems = meter.Counter(
         "pbft.call.problems",
         "{request}",
-        "Grain calls that the replicas did not all compute alike, by problem: not-agreed, not-finished, outvoted, abandoned."
+        "Grain calls that the replicas did not all compute alike, by pbft.problem: not-agreed, not-finished, outvoted, abandoned."
     );
     private readonly TaggedCounter _accusations = meter.Counter(
         "pbft.accusations",
         "{accusation}",
-        "Messages that prove their sender faulty, by kind."
+        "Messages that prove their sender faulty, by pbft.evidence."
     );
     private readonly TaggedCounter _divergences = meter.Counter(
         "pbft.divergences",
@@ -95,17 +95,17 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     private readonly TaggedCounter _resent = meter.Counter(
         "pbft.messages.resent",
         "{message}",
-        "Messages sent again to a peer that lacked them, by peer."
+        "Messages sent again to a peer that lacked them, by pbft.peer."
     );
     private readonly TaggedCounter _suspicions = meter.Counter(
         "pbft.suspicions",
         "{suspicion}",
-        "Times that a replica suspected its view, by cause."
+        "Times that a replica suspected its view, by pbft.cause."
     );
     private readonly TaggedCounter _viewChanges = meter.Counter(
         "pbft.view_changes",
         "{change}",
-        "Times that a replica left a view, by cause."
+        "Times that a replica left a view, by pbft.cause."
     );
     private readonly Histogram<double> _viewChangeDurations = meter.Durations(
         "pbft.view_change.duration",
@@ -200,19 +200,19 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                         new(1, new KeyValuePair<string, object?>("pbft.state", ReplicaStatusDocument.Inactive))
                     ),
             "{replica}",
-            "1 for the state that a replica is in: Normal, Behind, ViewChanging, Diverged, Split, OutOfSpace, Halted. Inactive if the silo runs none."
+            "1 for the state that a replica is in, by pbft.state: Normal, Behind, ViewChanging, Diverged, Split, OutOfSpace, Halted. Inactive if the silo runs none."
         );
         Meter.CreateObservableGauge(
             "pbft.peer.lag",
             () => replicas().SelectMany(LagsOf),
             "{sequence}",
-            "How far a peer is behind, according to its own reports, by peer."
+            "How far a peer is behind, according to its own reports, by pbft.peer."
         );
         Meter.CreateObservableGauge(
             "pbft.queue.depth",
             () => replicas().SelectMany(QueuesOf),
             "{item}",
-            "Queue lengths: received (envelopes to verify), order (requests to propose), outgoing (replies to send)."
+            "Queue lengths, by pbft.queue: received (envelopes to verify), order (requests to propose), outgoing (replies to send)."
         );
 
         void Gauge(string name, string unit, string description, Func<ReplicaGauges, long> read) =>
@@ -268,7 +268,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                     new("pbft.member.name", member.Key)
                 ),
             "By",
-            "Bytes that a member has added to the state, by member."
+            "Bytes that a member has added to the state, by pbft.member.name."
         );
         Gauge("pbft.state.member.quota", "By", "Bytes that each member may add to the state.", static health =>
             health.Storage?.MemberLimitBytes
@@ -345,7 +345,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                         )
                     ),
             "{request}",
-            "Requests of the outbox that wait for a member, by member."
+            "Requests of the outbox that wait for a member, by pbft.member.name."
         );
         Meter.CreateObservableGauge(
             "pbft.peer.available",
@@ -358,7 +358,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
                     PeerTags[peer.Id]
                 ),
             "{replica}",
-            "1 while a peer counts towards a replica's quorum, else 0, by peer."
+            "1 while a peer counts towards a replica's quorum, else 0, by pbft.peer."
         );
 
         void Gauge(string name, string unit, string description, Func<ReplicaHealthDocument, double?> read) =>

@@ -38,7 +38,7 @@ internal sealed class MaintenanceSpans(
                 TraceSampling.Always(),
                 ended,
                 (PbftTelemetry.Sequence, lastExecuted.Value),
-                ("pbft.checkpoint", stableCheckpoint.Value)
+                (PbftTelemetry.Checkpoint, stableCheckpoint.Value)
             );
     }
 
@@ -131,9 +131,9 @@ internal sealed class MaintenanceSpans(
             what.View.Number,
             now,
             error: null,
-            ("pbft.primary", what.About.Index),
-            ("pbft.checkpoint", what.Sequence.Value),
-            ("pbft.carried_over", what.Reproposals)
+            (PbftTelemetry.Primary, what.About.Index),
+            (PbftTelemetry.Checkpoint, what.Sequence.Value),
+            (PbftTelemetry.CarriedOver, what.Reproposals)
         );
     }
 
@@ -197,7 +197,7 @@ internal sealed class MaintenanceSpans(
             now,
             (PbftTelemetry.View, what.View.Number),
             (PbftTelemetry.Sequence, what.Sequence.Value),
-            ("pbft.bytes", what.FetchedBytes)
+            (PbftTelemetry.Bytes, what.FetchedBytes)
         );
     }
 

@@ -19,7 +19,11 @@ internal sealed class ClientPortMetrics(Meter meter)
         isUpDown: true
     ).Declare();
     private readonly TaggedCounter _refused = meter
-        .Counter("pbft.client_port.connections.refused", "{connection}", "Connections refused before they were open.")
+        .Counter(
+            "pbft.client_port.connections.refused",
+            "{connection}",
+            "Connections refused before they were open, by pbft.reason."
+        )
         .Declare(PbftTelemetry.Reason, Enum.GetNames<ClientRefusal>());
     private readonly TaggedCounter _delayed = meter
         .Counter(
@@ -29,7 +33,7 @@ internal sealed class ClientPortMetrics(Meter meter)
         )
         .Declare();
     private readonly TaggedCounter _closed = meter
-        .Counter("pbft.client_port.connections.closed", "{connection}", "Connections that ended, by cause.")
+        .Counter("pbft.client_port.connections.closed", "{connection}", "Connections that ended, by pbft.reason.")
         .Declare(PbftTelemetry.Reason, CauseNames);
     private readonly TaggedCounter _requests = meter
         .Counter("pbft.client_port.requests", "{request}", "Authentic requests handed to a replica.")
@@ -38,7 +42,7 @@ internal sealed class ClientPortMetrics(Meter meter)
         .Counter(
             "pbft.client_port.envelopes.rejected",
             "{envelope}",
-            "Invalid envelopes, dropped before a replica saw them."
+            "Invalid envelopes, dropped before a replica saw them, by pbft.reason."
         )
         .Declare(PbftTelemetry.Reason, RejectNames);
     private readonly TaggedCounter _throttled = meter

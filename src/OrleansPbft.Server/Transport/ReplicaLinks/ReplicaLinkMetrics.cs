@@ -15,10 +15,14 @@ internal sealed class ReplicaLinkMetrics(Meter meter)
         isUpDown: true
     ).Declare();
     private readonly TaggedCounter _refused = meter
-        .Counter("pbft.link.connections.refused", "{connection}", "Links refused before they were open, by reason.")
+        .Counter(
+            "pbft.link.connections.refused",
+            "{connection}",
+            "Links refused before they were open, by pbft.reason."
+        )
         .Declare(PbftTelemetry.Reason, Enum.GetNames<LinkRefusal>());
     private readonly TaggedCounter _closed = meter
-        .Counter("pbft.link.connections.closed", "{connection}", "Links that ended, by cause.")
+        .Counter("pbft.link.connections.closed", "{connection}", "Links that ended, by pbft.reason.")
         .Declare(PbftTelemetry.Reason, Enum.GetNames<LinkEnd>());
     private readonly TaggedCounter _sent = meter
         .Counter("pbft.link.envelopes.sent", "{envelope}", "Envelopes queued for a peer.")
@@ -32,12 +36,12 @@ internal sealed class ReplicaLinkMetrics(Meter meter)
     private readonly TaggedCounter _dials = meter.Counter(
         "pbft.link.dials",
         "{dial}",
-        "Attempts to connect to a peer, by peer and outcome. All after the first that opened are reconnections."
+        "Attempts to connect to a peer, by pbft.peer and pbft.outcome. All after the first that opened are reconnections."
     );
     private readonly TaggedCounter _dropped = meter.Counter(
         "pbft.link.envelopes.dropped",
         "{envelope}",
-        "Envelopes dropped because a peer's queue was full, by peer."
+        "Envelopes dropped because a peer's queue was full, by pbft.peer."
     );
 
     /// <summary>Adds a gauge of the bytes that wait for each peer.</summary>
@@ -51,7 +55,7 @@ internal sealed class ReplicaLinkMetrics(Meter meter)
                         new KeyValuePair<string, object?>(PbftTelemetry.Peer, queue.Peer)
                     )),
             "By",
-            "Bytes waiting to be sent, by peer."
+            "Bytes waiting to be sent, by pbft.peer."
         );
 
     /// <summary>Begins the counters of a peer at 0.</summary>

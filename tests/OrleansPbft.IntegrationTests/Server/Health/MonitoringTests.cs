@@ -13,6 +13,7 @@ using OrleansPbft.Server.Tests.Support;
 using OrleansPbft.Server.Tests.Transport;
 using OrleansPbft.Storage;
 using OrleansPbft.Tests;
+using OrleansPbft.Tests.Reference;
 
 namespace OrleansPbft.Server.Tests;
 
@@ -69,8 +70,8 @@ public sealed class MonitoringTests : IAsyncDisposable
 
         var metrics = await _http.GetStringAsync("/metrics", Cancelled);
 
-        Assert.NotEmpty(TelemetryPageTests.CountersFromZero);
-        Assert.All(TelemetryPageTests.CountersFromZero, counter =>
+        Assert.NotEmpty(Instruments.CountersFromZero);
+        Assert.All(Instruments.CountersFromZero, counter =>
             Assert.Matches(
                 $@"\n{counter.Name}\{{{string.Concat(counter.Labels.Select(static label => $"(?=.*{label}=)"))}",
                 metrics

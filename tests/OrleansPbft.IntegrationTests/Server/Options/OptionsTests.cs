@@ -19,7 +19,7 @@ public sealed class OptionsTests
             ClientConsole.ConsoleSettings.FolderKey,
             ClientConsole.ConsoleSettings.TokenKey,
             Gateway.OpenAccessSetting.Key,
-            "Urls",
+            EndpointSettings.UrlsKey,
             EndpointSettings.ShutdownTimeoutKey,
         ];
 
@@ -396,21 +396,7 @@ public sealed class OptionsTests
     }
 
     [Fact]
-    public void The_reference_lists_exactly_the_settings_of_the_code_and_there_are_at_most_59()
-    {
-        var (common, advanced) = (ListedIn("Common settings"), ListedIn("Advanced settings"));
-
-        Assert.Equal(Settings.Order(), common.Concat(advanced).Order());
-        Assert.Equal(12, common.Length);
-        Assert.InRange(Settings.Length, 12, 59);
-    }
-
-    [Fact]
-    public void The_reference_lists_exactly_the_options_of_a_client() =>
-        Assert.Equal(
-            typeof(PbftClientOptions).GetProperties().Select(static option => option.Name),
-            ListedIn("Client options")
-        );
+    public void There_are_at_most_59_settings() => Assert.InRange(Settings.Length, 12, 59);
 
     [Fact]
     public void A_silo_runs_one_kind_of_cluster_and_tls_needs_an_orleans_cluster()
@@ -432,17 +418,6 @@ public sealed class OptionsTests
 
     private static IEnumerable<string> KeysOf(string section, object options) =>
         StrictConfiguration.KeysOf(options).Select(key => $"Pbft:{section}{key}");
-
-    /// <summary>The names in the first column of the tables under a heading of the reference.</summary>
-    private static string[] ListedIn(string heading) =>
-        [
-            .. File.ReadLines(Path.Combine(Repository.Root, "docs", "reference", "options.md"))
-                .SkipWhile(line => line != $"## {heading}")
-                .Skip(1)
-                .TakeWhile(static line => !line.StartsWith("## ", StringComparison.Ordinal))
-                .Where(static line => line.StartsWith("| `", StringComparison.Ordinal))
-                .Select(static line => line.Split('|')[1].Trim(' ', '`')),
-        ];
 
     private static PbftOptions Bind(Dictionary<string, string?> settings, string environment = "Production")
     {

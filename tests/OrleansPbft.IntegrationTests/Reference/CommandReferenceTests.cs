@@ -1,14 +1,12 @@
 using System.CommandLine;
 using System.CommandLine.Help;
-using System.Text;
 using OrleansPbft.ClientConsole.Commands;
 using OrleansPbft.ClientConsole.Prompt;
 using OrleansPbft.ClientConsole.Tests.Support;
-using OrleansPbft.Tests;
 
-namespace OrleansPbft.ClientConsole.Tests;
+namespace OrleansPbft.Tests.Reference;
 
-/// <summary>Generates docs/reference/commands.md from the console's commands. PBFT_RECORD=1 writes the page.</summary>
+/// <summary>Generates commands.md from the console's commands.</summary>
 public sealed class CommandReferenceTests
 {
     private static readonly ConsoleRoot Root = TestRoot.Create();
@@ -21,40 +19,21 @@ public sealed class CommandReferenceTests
         .ToDictionary(static same => same.First().Name, static same => same.Key);
 
     [Fact]
-    public void The_command_reference_is_current()
-    {
-        var path = Path.Combine(Repository.Root, "docs", "reference", "commands.md");
-        var page = new StringBuilder(
-            """
-            # Console commands
-
-            <!-- Generated. After a change of the commands: PBFT_RECORD=1 dotnet test tests/OrleansPbft.IntegrationTests --filter CommandReference -->
-
-            `pbft` is the installed tool. In this repository, write `dotnet run --project client --` instead. [The console](console.md) explains output, exit codes and the prompt.
-
-
-            """
+    public void The_page_is_current() =>
+        GeneratedPage.AssertCurrent(
+            "commands",
+            new()
+            {
+                ["contents"] = Root.Groups.Select(static group =>
+                    $"* {group.Heading}: {string.Join(", ", group.Commands.Select(static command => $"[{command.Name}](#pbft-{command.Name})"))}"
+                ),
+                ["global"] = Root
+                    .Options.Where(static option => option is not (HelpOption or VersionOption))
+                    .Select(LineOf),
+                ["shared"] = Shared.Values,
+                ["commands"] = Root.Descendants().SelectMany(SectionOf).Skip(1),
+            }
         );
-        foreach (var group in Root.Groups)
-        {
-            var links = group.Commands.Select(static command => $"[{command.Name}](#pbft-{command.Name})");
-            page.Append($"* {group.Heading}: {string.Join(", ", links)}\n");
-        }
-
-        page.Append("\n## Shared options\n\nThese work with every command, before or after it:\n\n");
-        page.AppendJoin(
-            "",
-            Root.Options.Where(static option => option is not (HelpOption or VersionOption)).Select(LineOf)
-        );
-        page.Append("\nThese work with the commands that name them:\n\n").AppendJoin("", Shared.Values);
-        foreach (var command in Root.Descendants())
-            Append(page, command);
-
-        var expected = page.ToString().ReplaceLineEndings("\n");
-        if (Environment.GetEnvironmentVariable("PBFT_RECORD") == "1")
-            File.WriteAllText(path, expected);
-        Assert.Equal(expected, File.ReadAllText(path).ReplaceLineEndings("\n"));
-    }
 
     [Fact]
     public void Every_command_argument_and_option_has_a_description() =>
@@ -67,16 +46,16 @@ public sealed class CommandReferenceTests
                 )
         );
 
-    private static void Append(StringBuilder page, Command command)
+    private static string[] SectionOf(Command command)
     {
         var level = Root.Subcommands.Contains(command) ? "##" : "###";
-        page.Append($"\n{level} pbft {command.GetPath()}\n\n{Escape(command.Description)}\n");
         var options = command.Options.ToLookup(static option => Shared.ContainsValue(LineOf(option)));
         List<string> lines = [.. command.Arguments.Select(LineOf), .. options[false].Select(LineOf)];
         if (options[true].Any())
-            lines.Add($"* Shared: {string.Join(", ", options[true].Select(static option => $"`{option.Name}`"))}\n");
+            lines.Add($"* Shared: {string.Join(", ", options[true].Select(static option => $"`{option.Name}`"))}");
         if (lines.Count > 0)
-            page.Append('\n').AppendJoin("", lines);
+            lines.Insert(0, "");
+        return ["", $"{level} pbft {command.GetPath()}", "", Escape(command.Description), .. lines];
     }
 
     private static string LineOf(Argument argument)
@@ -94,7 +73,7 @@ public sealed class CommandReferenceTests
     }
 
     private static string LineOf(string usage, Symbol symbol, string note) =>
-        $"* `{usage}`: {Escape(symbol.Description)}{note}\n";
+        GeneratedPage.Item([usage], Escape(symbol.Description) + note);
 
     private static string NoteOf(object? byDefault) =>
         byDefault is null or false or "" ? "" : $" Default: {byDefault}.";
