@@ -75,9 +75,10 @@ internal sealed class ConsoleProgram
     }
 
     /// <summary>
-    /// Makes .NET 10 read the system's root certificates, which it does on Linux before its first use of any certificate,
+    /// Makes .NET read the system's root certificates, which it does on Linux before its first use of any certificate,
     /// even if no root is trusted. That takes a fifth of a short command's time, unless another core does it early.
     /// </summary>
+    /// <remarks>Hiding the roots with SSL_CERT_FILE would break https addresses and the export of telemetry.</remarks>
     public static void PrepareTls()
     {
         if (OperatingSystem.IsLinux())

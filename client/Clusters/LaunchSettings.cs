@@ -2,7 +2,8 @@ namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
 /// Describes how to start the silos of a cluster on this machine. The settings are saved for the next start in the
-/// cluster's folder, which has one subfolder for each silo.
+/// cluster's folder, which has one subfolder for each silo. They name the built program, so that a later start builds
+/// no other code than the members agreed on.
 /// </summary>
 /// <param name="Command">
 /// The command line of the user's own silo. Empty for the standard silo (the built-in key-value store), whose path

@@ -6,9 +6,12 @@ namespace OrleansPbft.ClientConsole.Clusters;
 
 /// <summary>
 /// The parent process of one silo, which outlives the console. It holds the folder's lock, writes the log, and stops
-/// the silo on request. So nobody has to signal a recorded process id, which may belong to another process by now
-/// (ADR 0052).
+/// the silo on request. So nobody has to signal a recorded process id, which may belong to another process by now.
 /// </summary>
+/// <remarks>
+/// .NET can neither detach a process nor ask one to shut down, and an HTTP route that stops a silo would also exist in
+/// production. The supervisor never restarts its silo, so that users can kill one and watch the cluster react.
+/// </remarks>
 internal static class SiloSupervisor
 {
     /// <summary>

@@ -47,7 +47,7 @@ internal static class DocsCommand
         var page = Manual.Pages.FirstOrDefault(page => page.Name.Equals(name, StringComparison.OrdinalIgnoreCase))
             ?? throw new UsageException(
                 $"The console has no page '{name}'.{Spelling.Question(name, PageNames)} 'pbft docs' lists its pages. "
-                    + "Decision records, samples and the contributors' pages are only on the site and in the repository."
+                    + "Samples and the contributors' pages are only on the site and in the repository."
             );
         section ??= link.ElementAtOrDefault(1);
         var text = section is null ? page.Read() : ReadSection(page, section);

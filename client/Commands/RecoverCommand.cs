@@ -10,7 +10,7 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.ClientConsole.Commands;
 
 /// <summary>
-/// cluster recover: founds a new cluster with the data of a cluster that can no longer make progress (ADR 0050).
+/// cluster recover: founds a new cluster with the data of a cluster that can no longer make progress.
 /// </summary>
 internal static class RecoverCommand
 {

@@ -6,6 +6,10 @@ namespace OrleansPbft.ClientConsole.Prompt;
 /// One line while it is typed. Keys edit it, or replace it from the command history. This class does not use the
 /// terminal itself.
 /// </summary>
+/// <remarks>
+/// The prompt needs Tab, Ctrl-R, Ctrl-C and Ctrl-D, and must escape what it shows. PrettyPrompt 6.0.5 has neither
+/// Ctrl-R nor Ctrl-D, RadLine 0.6.0 is a preview, and ReadLine 2.0.1 neither searches nor escapes.
+/// </remarks>
 /// <param name="complete">Finds completions for the last word of a text.</param>
 internal sealed class LineBuffer(LineHistory history, Func<string, Completions> complete)
 {

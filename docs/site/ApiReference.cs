@@ -5,7 +5,10 @@ using Mono.Cecil.Rocks;
 namespace OrleansPbft.Site;
 
 /// <summary>The pages of the packages' public API, which DocFX makes from the compiled assemblies.</summary>
-/// <remarks>From source files, DocFX 2.81 would silently leave out the extension members of C# 14.</remarks>
+/// <remarks>
+/// From source files, DocFX 2.81 would silently leave out the extension members of C# 14. The TypeScript page comes
+/// from TypeDoc, and is committed, so that building the site needs no Node.js.
+/// </remarks>
 internal sealed partial class ApiReference
 {
     private readonly SiteFolder _site;
@@ -119,6 +122,6 @@ internal sealed partial class ApiReference
     [GeneratedRegex(@"<code>pbft docs (?<page>[a-z-]+)(?: (?<section>[a-z\d-]+))?</code>")]
     private static partial Regex DocsCommand();
 
-    [GeneratedRegex(@"\bdocs/[\w/-]+\.md|\bADR \d+")]
+    [GeneratedRegex(@"\bdocs/[\w/-]+\.md")]
     private static partial Regex RepositoryPath();
 }

@@ -30,7 +30,7 @@ internal sealed class Pages(SiteFolder site, ApiReference api)
 
     /// <summary>The pages that <c>pbft docs</c> has too.</summary>
     private IEnumerable<string> Manual =>
-        _files.Where(static file => file.Split('/') is ["docs", not "adr", _] && IsMarkdown(file));
+        _files.Where(static file => file.Split('/') is ["docs", _, _] && IsMarkdown(file));
 
     public void Copy()
     {

@@ -1,5 +1,5 @@
 /*
- * The endorsement of one draft with two calls, by N replicas of which F are Byzantine (ADR 0063).
+ * The endorsement of one draft with two calls, by N replicas of which F are Byzantine (docs/internals/endorsement.md).
  *
  * A correct replica computes one of three outcomes for each call, or cannot finish the call. A Byzantine replica
  * signs any digests. The primary has any subset of the endorsements, and a Byzantine primary proposes whatever that

@@ -1,5 +1,5 @@
 /*
- * The handover from epoch 0 to epoch 1 (ADR 0049). Each has three correct members and a Byzantine one. A client makes
+ * The handover from epoch 0 to epoch 1. Each has three correct members and a Byzantine one. A client makes
  * one call, and then reads. Within an epoch the replicas agree on the order, which view-change.pml checks.
  */
 #include "checks.pml"

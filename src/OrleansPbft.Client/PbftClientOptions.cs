@@ -113,7 +113,7 @@ public sealed record PbftClientOptions
 
     /// <summary>
     /// True if any number of processes may use the client's key at once. A replica keeps MAC keys for only four
-    /// processes of a client, so such a client only signs. Silos then route its replies by request (ADR 0068).
+    /// processes of a client, so such a client only signs. Silos then route its replies by request.
     /// </summary>
     internal bool SharesKey { get; init; }
 

@@ -21,7 +21,7 @@ internal enum JournalRecordKind : byte
     /// <summary>
     /// The record's digest has committed at its sequence number. The record contains the batch if no earlier record
     /// does. Replies do not wait for this record's flush: a quorum has its votes for the batch on disk, so no other
-    /// batch can take that sequence number (ADR 0054).
+    /// batch can take that sequence number.
     /// </summary>
     Committed,
 

@@ -2,7 +2,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// Runs the replica of one member. For each new epoch, the node replaces the replica and its journal. Silos and the
-/// simulator both run this class, and supply its clock, disk and network (ADR 0058).
+/// simulator both run this class, and supply its clock, disk and network (docs/internals/hosts.md#one-node-one-loop).
 /// </summary>
 /// <remarks>
 /// The node is passive. Its single owner supplies the thread, and hosts the leader. Whenever the node signals new work,

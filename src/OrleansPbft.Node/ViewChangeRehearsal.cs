@@ -7,7 +7,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// Runs a view change among four throwaway nodes, so that the code is JIT-compiled before a client has to wait for a
-/// real view change (ADR 0031).
+/// real view change. Compiling that code takes longer than running it, and ReadyToRun does not clearly help.
 /// </summary>
 /// <remarks>
 /// The rehearsal runs on the calling thread, with temporary keys. Nothing leaves the process, and nothing is kept. The

@@ -9,7 +9,7 @@ namespace OrleansPbft.Projections;
 /// <summary>
 /// Writes rows with <c>INSERT ... ON CONFLICT DO UPDATE</c>, which SQLite and PostgreSQL share. Entity
 /// Framework has no such command, and tracking a row takes longer than storing it. Names, types and value converters
-/// still come from the context's model.
+/// still come from the context's model. A library for bulk writes would add a second object mapper.
 /// </summary>
 /// <param name="arrayTypes">For PostgreSQL, the type of an array of each column's values; null for SQLite.</param>
 internal sealed class Upsert(

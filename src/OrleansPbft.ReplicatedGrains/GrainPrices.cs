@@ -3,7 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The prices and limits of grain code. The unit is the step of <see cref="GrainMeter"/> (ADR 0030).</summary>
+/// <summary>
+/// The prices and limits of grain code. The unit is the step of <see cref="GrainMeter"/>
+/// (docs/internals/weaving.md#counting-steps).
+/// </summary>
 /// <remarks>
 /// <para>Any build may lower a price or raise a limit, because replicas compare outcomes and not steps. The opposite
 /// would fail calls that used to succeed.</para>

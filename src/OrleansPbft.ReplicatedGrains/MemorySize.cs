@@ -6,8 +6,8 @@ using System.Runtime.CompilerServices;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Estimates how many bytes a type occupies, generously and for a 64-bit process (ADR 0030). It reads only
-/// declarations, and no private field of .NET, so all machines compute the same numbers.
+/// Estimates how many bytes a type occupies, generously and for a 64-bit process. It reads only declarations, and no
+/// private field of .NET, so all machines compute the same numbers.
 /// </summary>
 /// <remarks>
 /// Unlike <see cref="GrainPrices"/>, these estimates are part of the stored format, because they decide which states

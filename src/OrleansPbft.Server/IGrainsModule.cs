@@ -4,7 +4,11 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The server's interface to the assembly that hosts replicated grains (ADR 0057).</summary>
+/// <summary>The server's interface to the assembly that hosts replicated grains.</summary>
+/// <remarks>
+/// The implementation is loaded by name, which works because a silo cannot be trimmed. A module initializer would run
+/// only after other code had loaded the assembly, and a search would be a plug-in API for one plug-in.
+/// </remarks>
 internal interface IGrainsModule
 {
     /// <summary>

@@ -12,7 +12,7 @@ internal static class GrainStack
 
     /// <summary>
     /// The stack to reserve for each level of a call's depth. Stopping a call takes further stack: each handler on the
-    /// way out throws again, on top of the exception before it (ADR 0030).
+    /// way out throws again, on top of the exception before it.
     /// </summary>
     public const int HandlerBytes = 40 << 10;
 

@@ -2,7 +2,10 @@ using System.Collections.Immutable;
 
 namespace OrleansPbft.Services;
 
-/// <summary>Stored data that a new build hides or deletes on purpose, and that therefore needs consent (ADR 0089).</summary>
+/// <summary>
+/// Stored data that a new build hides or deletes on purpose, and that therefore needs consent
+/// (docs/internals/values.md#removals).
+/// </summary>
 /// <param name="Name">Such as <c>field:Account.0</c>. It follows from the new classes, so all members compute the same.</param>
 /// <param name="Description">What goes, with its count in the checked state.</param>
 /// <param name="TouchesData">False if the grain type has stored nothing yet, so that only later calls could be affected.</param>

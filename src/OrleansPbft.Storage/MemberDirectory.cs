@@ -27,8 +27,7 @@ internal enum MemberStanding
 }
 
 /// <summary>
-/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state
-/// (ADR 0049).
+/// A member's directory: its voting key, the cluster file up to its epoch, the journal of that epoch, and the state.
 /// </summary>
 /// <remarks>
 /// <para>This class guarantees that a voting key is used with only one journal in each epoch. With a second, empty

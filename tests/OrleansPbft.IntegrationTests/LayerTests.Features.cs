@@ -7,7 +7,9 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.IntegrationTests;
 
-/// <summary>Checks the seam between the runtime of grains and its features (ADR 0086).</summary>
+/// <summary>
+/// Checks the seam between the runtime of grains and its features (docs/internals/features.md#the-seam).
+/// </summary>
 /// <remarks>The first tests read the source, because the compiled code does not show whose constant it has.</remarks>
 public sealed partial class LayerTests
 {

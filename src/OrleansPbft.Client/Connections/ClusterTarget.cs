@@ -17,6 +17,11 @@ internal interface IClusterGateway
 /// here. A client connects to silos that forward to all replicas, or through Orleans, or directly to each replica of a
 /// federation.
 /// </summary>
+/// <remarks>
+/// Addresses and folders are separate options, or a mistyped folder would be reported as an invalid address. A host
+/// does not bind <c>Pbft:Client</c> by default, because the console reads that section too, and an endpoint there would
+/// conflict with a folder that is set in code.
+/// </remarks>
 internal sealed class ClusterTarget(PbftClientOptions options) : IDisposable
 {
     private readonly Uri[] _silos = [.. options.Endpoints.Select(RequireHttp)];

@@ -12,7 +12,7 @@ internal delegate Task<EpochCertificate[]> EpochSource(long from, CancellationTo
 
 /// <summary>
 /// A connection to one cluster, which any number of clients can share. It verifies the certificates of new epochs, and
-/// moves its clients to the replicas of the newest verified epoch (ADR 0049). Thread-safe.
+/// moves its clients to the replicas of the newest verified epoch. Thread-safe.
 /// </summary>
 internal sealed class EpochFollower : IAsyncDisposable
 {

@@ -6,7 +6,7 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// One line of a schema, such as <c>member 0 name=cents type=int64</c>, with the lines that are indented below it. A
-/// <i>schema</i> defines what the stored bytes of one grain type mean (ADR 0074, docs/reference/stored-format.md).
+/// <i>schema</i> defines what the stored bytes of one grain type mean (docs/reference/stored-format.md).
 /// </summary>
 /// <param name="key">The name, id or position by which stored data refers to this line.</param>
 internal sealed class SchemaLine(SchemaKind kind, string key)

@@ -24,7 +24,7 @@ internal sealed record CallClaims(
 
 /// <summary>
 /// A call that a user, the <em>signer</em>, has signed as a compact JWS (RFC 7515), the <em>token</em>. A client, the
-/// <em>relay</em>, submits the token as an operation (ADR 0080).
+/// <em>relay</em>, submits the token as an operation (docs/internals/trust.md#signed-calls).
 /// </summary>
 /// <remarks>
 /// All replicas must accept the same tokens. This parser therefore accepts only one header, and uses no JOSE library,

@@ -6,7 +6,8 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Tracks the types for which a caller skipped fields while decoding, because the replicas' version of the type
-/// declares more fields. Sending such a type back would reset those fields (ADR 0075). Thread-safe.
+/// declares more fields. Sending such a type back would reset those fields
+/// (docs/internals/values.md#calls-are-encoded-by-their-caller). Thread-safe.
 /// </summary>
 /// <remarks>
 /// Types are remembered and not objects, because <c>with</c> and constructors make copies. One instance serves one

@@ -3,7 +3,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft;
 
-/// <summary>The proof of an entry of a grain's history is the receipt of an ordered read of that entry (ADR 0078).</summary>
+/// <summary>The proof of an entry of a grain's history is the receipt of an ordered read of that entry.</summary>
 internal static class HistoryProof
 {
     /// <exception cref="PbftException">The read was refused, or has no receipt that proves it.</exception>

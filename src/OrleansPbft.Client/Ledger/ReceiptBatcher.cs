@@ -7,7 +7,8 @@ namespace OrleansPbft.Client;
 /// <summary>Fetches the receipts of concurrent calls with one signed checkpoint and three reads. Thread-safe.</summary>
 /// <remarks>
 /// As in a group commit, callers that arrive during one round share the next round. Only the receipt of a tile's newest
-/// entry is fetched from the replicas. The other entries' proofs differ from that proof only within that tile.
+/// entry is fetched from the replicas. The other entries' proofs differ from that proof only within that tile. A
+/// command for many proofs could not be ordered, because its cost would depend on a cache.
 /// </remarks>
 internal sealed class ReceiptBatcher(IPbftClient client)
 {

@@ -3,9 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read (ADR
-/// 0032). The users who share the client key are served round-robin. The lock of the owning dispatcher guards the
-/// queue.
+/// Queues the calls that have not been sent yet, and decides which calls are combined into one request or read
+/// (docs/internals/requests.md#concurrent-calls-share-requests). The users who share the client key are served
+/// round-robin. The lock of the owning dispatcher guards the queue.
 /// </summary>
 /// <param name="timer">Fires when a paused user may call again.</param>
 /// <param name="onResumed">Called outside the lock when <see cref="IsPaused"/> becomes false.</param>

@@ -3,9 +3,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Client;
 
-/// <summary>
-/// Sends <em>long polls</em>: reads that a replica answers only after a change (ADR 0060). Thread-safe.
-/// </summary>
+/// <summary>Sends <em>long polls</em>: reads that a replica answers only after a change. Thread-safe.</summary>
 /// <remarks>
 /// A reply contains no data, and only tells the client to read again. The client waits for f + 1 replies, so that
 /// faulty replicas alone cannot make it read in a busy loop.

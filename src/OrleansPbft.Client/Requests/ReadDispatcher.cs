@@ -8,8 +8,8 @@ namespace OrleansPbft.Client;
 /// Thread-safe.
 /// </summary>
 /// <remarks>
-/// Concurrent queries share a READ (ADR 0032). A query joins only a READ that has not been sent yet. Otherwise the
-/// query could miss a write that completed before the query began, and would not be linearizable.
+/// Concurrent queries share a READ. A query joins only a READ that has not been sent yet. Otherwise the query could
+/// miss a write that completed before the query began, and would not be linearizable.
 /// </remarks>
 internal sealed class ReadDispatcher : IReplyHandler, IAsyncDisposable
 {

@@ -287,8 +287,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     /// <summary>Returns true if a request may begin beyond the <see cref="Window"/> now, or else sets the timer.</summary>
     /// <remarks>
     /// At a distant cluster, a call would wait for several message delays until the window opens. So further requests
-    /// leave at even intervals (ADR 0094). They stop while answers are overdue, so that an outage leaves few calls with an
-    /// unknown outcome.
+    /// leave at even intervals. They stop while answers are overdue, so that an outage leaves few calls with an unknown
+    /// outcome.
     /// </remarks>
     private bool IsPaced(ActiveSession session, Instant now)
     {

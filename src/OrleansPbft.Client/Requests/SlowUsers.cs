@@ -3,8 +3,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Client;
 
 /// <summary>
-/// Throttles the users of one client key whose calls delay the other users (ADR 0081). Requests and reads share this
-/// object, because a slow read delays writes too, and a slow write delays reads. Thread-safe.
+/// Throttles the users of one client key whose calls delay the other users
+/// (docs/internals/fairness.md#fair-queuing-of-clients). Requests and reads share this object, because a slow read
+/// delays writes too, and a slow write delays reads. Thread-safe.
 /// </summary>
 /// <remarks>
 /// A client sees only latencies. But replicas end a request after a user's long or failing call, so the last call that

@@ -12,8 +12,8 @@ namespace OrleansPbft.Client;
 /// </summary>
 /// <remarks>
 /// .NET waits for sockets on one thread and resumes readers on another. That thread switch costs more than
-/// authenticating a vote (ADR 0058), so this class uses Linux's epoll directly. On other systems, .NET handles the
-/// sockets, and their readers call <see cref="Wake"/>.
+/// authenticating a vote (docs/internals/hosts.md#one-node-one-loop), so this class uses Linux's epoll directly. On
+/// other systems, .NET handles the sockets, and their readers call <see cref="Wake"/>.
 /// </remarks>
 internal sealed partial class SocketPoller : IDisposable
 {

@@ -5,7 +5,7 @@ namespace OrleansPbft.Client;
 
 /// <summary>
 /// Samples requests. The first participant that has a listener decides, and the decision travels with the request. So a
-/// trace is recorded whole or not at all (ADR 0016).
+/// trace is recorded whole or not at all (docs/internals/hosts.md#traces).
 /// </summary>
 /// <remarks>
 /// With OpenTelemetry's own samplers, .NET allocates a root span even if the sampler drops it. The project's own

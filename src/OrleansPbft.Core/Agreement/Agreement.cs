@@ -475,7 +475,7 @@ internal sealed class Agreement(ReplicaContext context) : ReplicaComponent(conte
     /// <summary>Counts a COMMIT for a batch that this replica had prepared when it left the batch's view.</summary>
     /// <remarks>
     /// A quorum of COMMITs of one view makes a batch final, whenever they arrive. So a planned view change can overlap
-    /// with the last phase of the view's last batch (ADR 0094). This replica casts no vote in the old view.
+    /// with the last phase of the view's last batch. This replica casts no vote in the old view.
     /// </remarks>
     private bool TryCountLateCommit(in Vote vote)
     {

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3; ADR 0041).
+/// Signs checkpoints, collects their certificates, and owns the low watermark (OSDI 1999, section 4.3;
+/// docs/internals/agreement.md#checkpoint-certificates).
 /// </summary>
 /// <remarks>
 /// Only a certificate moves the log window. Moving the window discards votes and batches. That is safe because f + 1

@@ -3,6 +3,10 @@ namespace OrleansPbft.Core;
 /// <summary>
 /// An envelope split into its parts, which are slices of the received bytes. Nothing in it is authenticated yet.
 /// </summary>
+/// <remarks>
+/// The signed part is contiguous, so it is verified as received. Leaving out the cluster's id would save 16 bytes, but
+/// operators would then see <c>BadSignature</c> instead of <c>WrongCluster</c>.
+/// </remarks>
 internal readonly struct EnvelopeFrame
 {
     public ReadOnlyMemory<byte> Envelope { get; private init; }

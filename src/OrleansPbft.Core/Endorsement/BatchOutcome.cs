@@ -3,7 +3,7 @@ using System.Runtime.CompilerServices;
 
 namespace OrleansPbft.Core;
 
-/// <summary>The outcomes of a batch's grain calls, and the endorsements that prove them (ADR 0063).</summary>
+/// <summary>The outcomes of a batch's grain calls, and the endorsements that prove them.</summary>
 /// <remarks>Encoded: base ‖ fails next (u8) ‖ the list of outcomes ‖ the list of endorsements.</remarks>
 /// <param name="Base">The <see cref="ReplicatedState.OutcomeChain"/> before the calls' trial.</param>
 /// <param name="Outcomes">The encoded <see cref="CallOutcome"/> of the batch's first calls; empty for a skipped call.</param>

@@ -4,7 +4,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Runs at the primary. Collects the replicas' endorsements of the current draft. Once there is a
-/// <see cref="Verdict"/>, adds the outcomes and their proof to the draft (ADR 0063).
+/// <see cref="Verdict"/>, adds the outcomes and their proof to the draft.
 /// </summary>
 internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServices services)
     : ReplicaComponent(context)
@@ -35,7 +35,7 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 
     public override bool HasOpenWork => _draft is not null;
 
-    /// <summary>True while only f + 1 replicas have the draft (ADR 0084).</summary>
+    /// <summary>True while only f + 1 replicas have the draft.</summary>
     private bool IsPartial => _unasked.Count > 0;
 
     /// <summary>The replicas that have the draft, and have not endorsed it.</summary>
@@ -88,8 +88,8 @@ internal sealed class EndorsementCollector(ReplicaContext context, EndorsedServi
 
     /// <summary>Returns true for a replica's first endorsement after the verdict, which can change nothing.</summary>
     /// <remarks>
-    /// Most endorsements are late, so the host asks before it verifies one (ADR 0084). Only the first for each replica and
-    /// slot is free. Further ones are verified and ignored, and so are charged to their sender's share of our time.
+    /// Most endorsements are late, so the host asks before it verifies one. Only the first for each replica and slot is
+    /// free. Further ones are verified and ignored, and so are charged to their sender's share of our time.
     /// </remarks>
     public bool TryDropLate(Endorsement endorsement)
     {

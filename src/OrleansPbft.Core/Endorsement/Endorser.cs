@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Runs the <see cref="Trial"/> of each draft, and sends the primary an <see cref="Endorsement"/>. The primary runs an
-/// endorser too (ADR 0063).
+/// endorser too.
 /// </summary>
 /// <remarks>
 /// A trial changes no state, and an endorsement only states what a correct replica may compute. So nothing is

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A service with the application's code, which replicas do not trust to be deterministic (ADR 0063).</summary>
+/// <summary>
+/// A service with the application's code, which replicas do not trust to be deterministic
+/// (docs/internals/endorsement.md#from-draft-to-outcome).
+/// </summary>
 /// <remarks>
 /// Before ordering, an <see cref="ICallRunner"/> computes each call's outcome. After ordering, the replica writes the
 /// rows of the endorsed outcome, and notifies the <see cref="IOutcomeApplier"/>.

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Runs the calls of a <see cref="Core.Draft"/> on a snapshot before they are ordered, and computes the
-/// <see cref="CallOutcome"/> of each (ADR 0063).
+/// <see cref="CallOutcome"/> of each (docs/internals/endorsement.md#each-call-stands-alone).
 /// </summary>
 /// <remarks>
 /// <para><b>No call is undone because of its neighbours.</b> Only <see cref="MayBegin"/> knows what earlier calls have

@@ -4,10 +4,14 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Starts a job that loads the rows of a proposed batch into the tables' caches, while the replica votes on that batch,
-/// runs its trial, or executes earlier batches (ADR 0067). The batch is executed once the job has ended.
+/// runs its trial, or executes earlier batches (docs/internals/persistence.md#work-on-other-threads). The batch is
+/// executed once the job has ended.
 /// </summary>
 /// <remarks>
-/// A faulty primary can cause at most one job for each sequence number, whose keys and bytes are limited.
+/// A faulty primary can cause at most one job for each sequence number, whose keys and bytes are limited. A backup's
+/// request timer runs while execution waits. Executing earlier would read half of the rows one by one on the node's
+/// thread, without more throughput. Grains that arguments name are not loaded, because that would decode the arguments
+/// twice.
 /// </remarks>
 internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {

@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Answers reads without ordering them (ADR 0009). <see cref="QuorumRead"/> is the client's side.</summary>
+/// <summary>
+/// Answers reads without ordering them (docs/internals/requests.md#reads-without-ordering). <see cref="QuorumRead"/> is
+/// the client's side.
+/// </summary>
 /// <remarks>
 /// Reads do not depend on the view, so they continue during a view change. Each answer names the last executed batch,
 /// so the client can tell that a replica is behind.

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// ⟨DRAFT, v, n, d⟩ with its batch. A <em>draft</em> is a batch whose grain calls the primary asks replicas to run,
-/// before it proposes the batch for slot n (ADR 0063).
+/// before it proposes the batch for slot n.
 /// </summary>
 /// <remarks>A draft is not a vote and is not journaled. Its batch has no <see cref="Batch.Outcome"/> yet.</remarks>
 internal sealed record Draft(View View, SequenceNumber Sequence, Batch Batch, ReplicaId Sender) : IPeerMessage

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>A HEALTH message: the sender's condition, for the health checks of its peers (ADR 0051).</summary>
+/// <summary>A HEALTH message: the sender's condition, for the health checks of its peers.</summary>
 /// <remarks>Only the monitoring code sends and reads this message. No rule of PBFT depends on it.</remarks>
 /// <param name="View">The view that the sender is in or is changing to.</param>
 internal sealed record HealthMessage(View View, SequenceNumber LastExecuted, ReplicaId Sender) : IPeerMessage

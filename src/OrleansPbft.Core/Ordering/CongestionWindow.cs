@@ -1,8 +1,9 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps the primary from proposing more bytes than its network links carry in a short time (ADR 0038). The primary's
-/// votes and heartbeats queue behind its proposals, so too many bytes in flight would make the backups suspect it.
+/// Keeps the primary from proposing more bytes than its network links carry in a short time
+/// (docs/internals/requests.md#the-congestion-window). The primary's votes and heartbeats queue behind its proposals,
+/// so too many bytes in flight would make the backups suspect it.
 /// </summary>
 /// <remarks>
 /// A batch is in flight from its proposal to its execution. The limit on the bytes in flight begins low in each view.

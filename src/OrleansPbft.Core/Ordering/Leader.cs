@@ -245,10 +245,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Decides whether to propose now (ADR 0017): when a batch is full, when nothing is in flight, or when the oldest
-    /// request has waited as long as the last batch took, but at most <see cref="ProtocolOptions.MaxBatchDelay"/>.
-    /// Right after a batch is executed, its clients usually ask again, so the leader waits briefly for them. While the
-    /// requests of many sessions stream in, it waits for all of them.
+    /// Decides whether to propose now (docs/internals/requests.md#adaptive-batching): when a batch is full, when
+    /// nothing is in flight, or when the oldest request has waited as long as the last batch took, but at most
+    /// <see cref="ProtocolOptions.MaxBatchDelay"/>. Right after a batch is executed, its clients usually ask again, so
+    /// the leader waits briefly for them. While the requests of many sessions stream in, it waits for all of them.
     /// </summary>
     /// <remarks>
     /// Returns false while <see cref="ProtocolOptions.Pipeline"/> proposals are outstanding, while the congestion
@@ -372,9 +372,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     }
 
     /// <summary>
-    /// Asks the replicas, our own included, to run the grain calls of the next batch (ADR 0063). The batch is proposed
-    /// once a <see cref="LeaderUpdate"/> brings its endorsed outcome. A large draft goes only to our own replica, whose
-    /// <see cref="EndorsementCollector"/> chooses the peers (ADR 0084).
+    /// Asks the replicas, our own included, to run the grain calls of the next batch. The batch is proposed once a
+    /// <see cref="LeaderUpdate"/> brings its endorsed outcome. A large draft goes only to our own replica, whose
+    /// <see cref="EndorsementCollector"/> chooses the peers.
     /// </summary>
     private void SendDraft(ImmutableArray<Request> requests, EffectBuffer output)
     {

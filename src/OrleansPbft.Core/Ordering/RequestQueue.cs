@@ -25,8 +25,7 @@ internal sealed class RequestQueue
     public const int OperationBytes = 128;
 
     /// <summary>
-    /// The fixed overhead of agreeing on a batch, expressed as the number of requests that cost as much (ADR 0017 has
-    /// the measurement).
+    /// The fixed overhead of agreeing on a batch, expressed as the number of requests that cost as much.
     /// </summary>
     public const int BatchCost = 8;
 

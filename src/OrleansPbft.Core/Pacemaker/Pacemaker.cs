@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast (ADR 0034).
+/// Decides when a view ends. It is a view synchronizer with the two steps of Bracha's broadcast
+/// (docs/internals/agreement.md#ending-a-view).
 /// </summary>
 /// <remarks>
 /// <para>A view ends in three steps. A replica that <i>suspects</i> its view broadcasts SUSPECT, and keeps voting. When
@@ -163,7 +164,7 @@ internal sealed class Pacemaker(ReplicaContext context, bool hasDrafts) : Replic
     /// <remarks>
     /// The next view would have to wait for the trial of an open draft, and then repeat it. So the leader stops, and the
     /// replica resigns when that draft is proposed, unless this process is about to end. The view change then overlaps
-    /// with the votes on the last batch (ADR 0094).
+    /// with the votes on the last batch.
     /// </remarks>
     public void Resign(SuspicionCause cause)
     {

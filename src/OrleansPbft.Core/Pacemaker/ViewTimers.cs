@@ -8,11 +8,12 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// <para>The first two time-outs double with each view that makes no progress, up to a limit, so that a slow network
 /// eventually gets enough time. The term ends however well the primary seems to work. It limits the harm of a primary
-/// that is slow or censors clients without being detected (ADR 0042).</para>
+/// that is slow or censors clients without being detected (docs/internals/agreement.md#the-primary-rotates).</para>
 /// <para>A new view discards a running trial, but must still wait for it. A view should thus not end in mid-trial.
 /// Replicas begin a trial at different times, and only the primary knows whether a draft is under way. Therefore the
 /// primary ends its own term, and its peers allow it <em>overtime</em>: as much of the new view's time-out as the
-/// primary has not used. A faulty primary could have wasted that time anyway (ADR 0063).</para>
+/// primary has not used. A faulty primary could have wasted that time anyway
+/// (docs/internals/endorsement.md#time).</para>
 /// </remarks>
 /// <param name="hasDrafts">False if no service needs endorsements. There is no overtime then.</param>
 internal sealed class ViewTimers(ProtocolOptions options, bool hasDrafts)

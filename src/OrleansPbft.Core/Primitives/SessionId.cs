@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>Identifies a <see cref="Session"/>. The client chooses the id (ADR 0044).</summary>
+/// <summary>Identifies a <see cref="Session"/>. The client chooses the id.</summary>
 /// <param name="Value">
 /// The expiry in seconds since 1970 (32 bits), then 31 random bits. The random bits keep apart the sessions of programs
 /// that share a client key.

@@ -2,7 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Chooses the replicas that are asked first to run a large read or draft, of which f + 1 equal results are enough
-/// (ADR 0084). The choice affects only speed. Not thread-safe.
+/// (docs/internals/endorsement.md#under-load-only-f--1-replicas-run-a-grain-call). The choice affects only speed. Not
+/// thread-safe.
 /// </summary>
 /// <remarks>
 /// The replicas that caused the least waiting time are chosen. A deliberately slow replica thus costs the sender no

@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The requests that a replica has received and not executed. Clients share its capacity fairly (ADR 0015).
+/// The requests that a replica has received and not executed. Clients share its capacity fairly
+/// (docs/internals/fairness.md#admission-under-overload).
 /// </summary>
 internal sealed class PendingRequests(ProtocolOptions options)
 {

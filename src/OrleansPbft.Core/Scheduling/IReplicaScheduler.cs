@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Lets the host decide when a replica's costly work is done, and attribute that work to a peer or client (ADR 0019).
+/// Lets the host decide when a replica's costly work is done, and attribute that work to a peer or client.
 /// </summary>
 /// <remarks>A scheduler can delay work, as a slow network can. It cannot change a vote, a result or a digest.</remarks>
 internal interface IReplicaScheduler

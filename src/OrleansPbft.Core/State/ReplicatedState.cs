@@ -12,8 +12,8 @@ internal delegate void OperationFailureHandler(ReadOnlySpan<byte> operation, Cli
 /// next, and leaves the requests of a batch to its <see cref="BatchExecutor"/>.
 /// </summary>
 /// <remarks>
-/// One replica owns it and calls it synchronously, so execution is part of the state machine (ADR 0001). Not
-/// thread-safe.
+/// One replica owns it and calls it synchronously, so execution is part of the state machine
+/// (docs/internals/agreement.md#state-machines). Not thread-safe.
 /// </remarks>
 internal sealed class ReplicatedState
 {

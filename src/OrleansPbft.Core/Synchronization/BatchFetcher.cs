@@ -1,7 +1,8 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Pulls the batches that this replica lacks, and answers its peers' requests for batches (ADR 0043).
+/// Pulls the batches that this replica lacks, and answers its peers' requests for batches
+/// (docs/internals/agreement.md#lost-messages).
 /// </summary>
 /// <remarks>
 /// This replica has at most one request outstanding with each peer, so large answers never pile up on a slow link.

@@ -7,7 +7,7 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// Only small messages are pushed. <see cref="BatchFetcher"/> pulls batches, and <see cref="StateTransfer"/> states.
 /// The retransmission timer follows TCP's (RFC 6298). A cluster that is merely slow stops retransmitting, and a replica
-/// that waits for a message never waits longer than 16 status intervals (ADR 0043).
+/// that waits for a message never waits longer than 16 status intervals.
 /// </remarks>
 internal sealed class Synchronizer(ReplicaContext context) : ReplicaComponent(context)
 {

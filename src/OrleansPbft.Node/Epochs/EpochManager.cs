@@ -6,7 +6,7 @@ using OrleansPbft.Storage;
 
 namespace OrleansPbft.Node;
 
-/// <summary>Runs the replica of one member across epochs (ADR 0049).</summary>
+/// <summary>Runs the replica of one member across epochs (docs/internals/trust.md#epochs).</summary>
 /// <remarks>
 /// <para>Each epoch has a new replica and a new journal. When the replica has certified the end of its epoch, or a peer
 /// has sent that certificate, the manager performs a <em>handover</em>: it stops the replica, advances the

@@ -4,9 +4,8 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Node;
 
 /// <summary>
-/// Divides a replica's time among the organisations, and each one's share among its client keys (ADR 0081). The client
-/// port, the inbox, the reads and the leader serve clients round-robin, and skip those that this class throttles.
-/// Thread-safe.
+/// Divides a replica's time among the organisations, and each one's share among its client keys. The client port, the
+/// inbox, the reads and the leader serve clients round-robin, and skip those that this class throttles. Thread-safe.
 /// </summary>
 /// <param name="organisationOf">See <see cref="ReplicatedState.OrganisationOf"/>. By default each client is its own.</param>
 internal sealed class ClientShares(HostClock clock, Func<ClientId, ClientId>? organisationOf = null)

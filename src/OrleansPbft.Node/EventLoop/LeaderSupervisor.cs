@@ -5,7 +5,7 @@ namespace OrleansPbft.Node;
 /// <summary>
 /// A replica's side of the calls to its leader, which may run in a separate grain. The supervisor gathers the inputs of
 /// each <see cref="LeaderRound"/>, passes each answer to the replica for checking, and appoints a new leader if the
-/// current leader has failed or lost its state (ADR 0058).
+/// current leader has failed or lost its state.
 /// </summary>
 /// <remarks>Only the loop calls its methods.</remarks>
 internal sealed class LeaderSupervisor(Replica replica, LoopContext context)

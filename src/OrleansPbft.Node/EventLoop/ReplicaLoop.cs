@@ -12,8 +12,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// The loop has no thread. After <see cref="LoopContext.Wake"/> and at <see cref="WakeAt"/>, its owner calls
-/// <see cref="StepReplica"/>, <see cref="Accept"/>, <see cref="Append"/> and <see cref="Flush"/>, in this order (ADR
-/// 0058). Those members and <see cref="Stop"/> are only for the owner. All others are thread-safe, and never wait for the disk.
+/// <see cref="StepReplica"/>, <see cref="Accept"/>, <see cref="Append"/> and <see cref="Flush"/>, in this order. Those
+/// members and <see cref="Stop"/> are only for the owner. All others are thread-safe, and never wait for the disk.
 /// </remarks>
 internal sealed class ReplicaLoop
 {

@@ -8,7 +8,8 @@ namespace OrleansPbft.Node;
 /// </summary>
 /// <remarks>
 /// Messages wait in several queues, so this class holds only the tags, and decides which flows those queues must skip.
-/// A message's cost is known only afterwards. ADR 0081 lists the measured gain of each additional rule.
+/// A message's cost is known only afterwards. docs/internals/fairness.md#fair-queuing-of-clients lists the measured
+/// gain of each additional rule.
 /// </remarks>
 internal sealed class StartTimeFairQueue : Flow
 {

@@ -35,8 +35,8 @@ internal readonly record struct Account(AccountKind Kind, ReplicaId Peer = defau
 
 /// <summary>
 /// Gives each peer and each client a share of a replica's processing time. Work is charged to whoever caused it, and a
-/// sender that exceeds its share is <em>throttled</em>: it must wait (ADR 0019). Only for the thread of the replica's
-/// loop.
+/// sender that exceeds its share is <em>throttled</em>: it must wait (docs/internals/fairness.md#time-shares). Only for
+/// the thread of the replica's loop.
 /// </summary>
 /// <remarks>
 /// A peer has two shares, so that its votes never wait because it is fetching the state. The shares of f peers add up

@@ -11,6 +11,9 @@ namespace OrleansPbft.Node;
 /// methods that it needs.</para>
 /// <para>The same calls and the same seed give the same envelopes. A behaviour uses bounded memory. Not
 /// thread-safe.</para>
+/// <para>Tests, the simulator and silos share these faults, and the core has no code that a correct replica may not
+/// run. A behaviour has only its replica's keys. It works on envelopes where it can, to cover new kinds of message too.
+/// Damaged states, clocks and disks exist only in the simulator.</para>
 /// </remarks>
 internal abstract class Behaviour(BehaviourContext context)
 {

@@ -327,8 +327,8 @@ internal static partial class ProtocolLog
 
     /// <summary>
     /// Logs without the source generator, whose code has 25 methods for each message. JIT-compiling those methods would
-    /// take 40 % of a process's first view change (ADR 0031). This method is already compiled by then, because
-    /// <see cref="Began"/> uses it.
+    /// take 40 % of a process's first view change. This method is already compiled by then, because <see cref="Began"/>
+    /// uses it.
     /// </summary>
 #pragma warning disable CA1848, CA2254 // Generated messages are what this avoids. The callers' templates are constant, and they log only a few times in a view.
     private static void LogViewChange(

@@ -6,7 +6,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>What a <see cref="BatchFeature"/> is made from. The classes may influence only its reports.</summary>
 internal sealed record BatchContext(ServiceState State, GrainClasses Classes, IGrainServiceObserver? Observer = null);
 
-/// <summary>The part of a feature that runs after ordering, at every replica and in every replay (ADR 0086).</summary>
+/// <summary>
+/// The part of a feature that runs after ordering, at every replica and in every replay
+/// (docs/internals/features.md#the-seam).
+/// </summary>
 /// <remarks>
 /// Its writes are not endorsed, so they must follow from the state and the agreed outcomes alone, never from a grain
 /// class, and may change only with a new <see cref="OperationContext.FormatVersion"/>. An instance serves one table.

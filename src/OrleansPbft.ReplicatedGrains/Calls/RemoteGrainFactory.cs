@@ -5,7 +5,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Creates references for code outside of the replicas. Each of their calls is encoded here, and its answer is decoded
-/// here. A derived class only carries the bytes, so every route treats a value the same way (ADR 0075).
+/// here. A derived class only carries the bytes, so every route treats a value the same way
+/// (docs/internals/values.md#calls-are-encoded-by-their-caller).
 /// </summary>
 internal abstract class RemoteGrainFactory : GrainFactoryBase
 {

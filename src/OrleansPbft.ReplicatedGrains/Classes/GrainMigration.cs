@@ -2,7 +2,7 @@ using System.Reflection;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A method with a <see cref="MigrationAttribute"/> (ADR 0090).</summary>
+/// <summary>A method with a <see cref="MigrationAttribute"/>.</summary>
 internal sealed class GrainMigration
 {
     private const int DefaultPageSize = 100;

@@ -3,7 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The part of a feature that runs before ordering, and may use application classes (ADR 0086).</summary>
+/// <summary>
+/// The part of a feature that runs before ordering, and may use application classes
+/// (docs/internals/features.md#the-seam).
+/// </summary>
 /// <remarks>An instance serves one snapshot, import or check, so its fields may cache what it has read.</remarks>
 internal abstract class CallFeature
 {
@@ -30,6 +33,7 @@ internal abstract class CallFeature
     public virtual bool TryDeleteOneOf(RunningCall call, string type) => false;
 
     /// <summary>A grain's record was loaded, and none of its code has run yet.</summary>
+    /// <remarks>A history needs the record from before the constructor ran.</remarks>
     public virtual void OnLoaded(GrainActivation grain) { }
 
     /// <summary>A grain that has deleted itself is being saved, and its record still exists.</summary>
@@ -46,6 +50,7 @@ internal abstract class CallFeature
     public virtual void AfterCall(RunningCall call) { }
 
     /// <summary>An ordered call has recorded that these members of a class's records now have another form or meaning.</summary>
+    /// <remarks>The feed depends on schemas, so schemas must not call it directly.</remarks>
     public virtual void OnSchemaChanged(RunningCall call, GrainClass grain, string[] members) { }
 
     /// <summary>The scan could not migrate a grain, so its stored values are not those that its class describes.</summary>
@@ -58,6 +63,7 @@ internal abstract class CallFeature
     public virtual bool HasFailedMigration(RunningCall call, GrainPath grain) => false;
 
     /// <summary>The outcome of a call that must not fail is too large. The feature may drop details of its rows.</summary>
+    /// <remarks>Only the encoded outcome shows whether a history's entry would fail the call.</remarks>
     public virtual void Abridge(RunningCall call, RowChange[] changes, int excessBytes) { }
 
     /// <summary>Returns the result of one of the feature's built-in calls; null for other calls.</summary>
@@ -67,6 +73,7 @@ internal abstract class CallFeature
     public virtual IEnumerable<PredictedRow> Predict(RowPredictor rows, GrainClass grain, GrainPath[] paths) => [];
 
     /// <summary>Begins the check of new classes, before any stored value is read.</summary>
+    /// <remarks>A schema's conflict explains failures to read values, so it must be found first.</remarks>
     public virtual void BeginCheck(StoredStateCheck check) { }
 
     /// <summary>Reports the feature's data that new classes could not read, after the grains' records were checked.</summary>

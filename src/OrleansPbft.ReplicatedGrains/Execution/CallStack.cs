@@ -10,6 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// changed nothing, whether or not its caller catches the exception, and that this exception has the same message at
 /// every replica.
 /// </summary>
+/// <remarks>A calling grain gets the exception's fields uncopied, since the activation that threw is discarded.</remarks>
 internal sealed class CallStack(GrainTransaction transaction, CallBudget budget, GrainOperation? operation)
 {
     private readonly List<Invocation> _running = [];

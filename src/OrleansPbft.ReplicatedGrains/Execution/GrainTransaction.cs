@@ -6,7 +6,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// One <em>transaction</em> at one replica: a call from outside, and all its nested calls (ADR 0029).
+/// One <em>transaction</em> at one replica: a call from outside, and all its nested calls
+/// (docs/internals/endorsement.md#grains-as-one-service).
 /// </summary>
 /// <remarks>
 /// Everything runs on one thread, and a nested call has already ended when its proxy returns. <see cref="CallStack"/>

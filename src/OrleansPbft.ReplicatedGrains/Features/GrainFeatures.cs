@@ -5,6 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <summary>The registry of all features and kinds of rows, for the runner, the applier and the import.</summary>
 internal static class GrainFeatures
 {
+    /// <summary>Each feature declares its own. Services has the prefixes that the console's recovery needs.</summary>
     public static RowKind[] Rows { get; } =
     [
         new(CollectionHeader.Entries, OnImport.Copy) { IsByType = true },

@@ -31,7 +31,10 @@ internal sealed record StoredOwners(
 /// <param name="IsFilling">True until a scan has run the getter for each grain that predates it.</param>
 internal sealed record OwnersGetter(string Grain, string Code, long Id, bool IsFilling);
 
-/// <summary>Stores the owners of grains, and decides who may read a grain's data. No grain code runs (ADR 0088).</summary>
+/// <summary>
+/// Stores the owners of grains, and decides who may read a grain's data. No grain code runs
+/// (docs/internals/features.md#owners).
+/// </summary>
 /// <remarks>
 /// Only a class that overrides <see cref="ReplicatedGrain.Owners"/> has rows. Their keys include the class's period,
 /// because the rows of an earlier period may still be hidden.

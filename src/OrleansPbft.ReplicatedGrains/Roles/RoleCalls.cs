@@ -5,7 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Executes the built-in calls for names and roles, and confines each authority to its <see cref="Domain"/> (ADR 0077).
+/// Executes the built-in calls for names and roles, and confines each authority to its <see cref="Domain"/>
+/// (docs/internals/trust.md#domains).
 /// </summary>
 /// <remarks>
 /// The methods throw an <see cref="UnauthorizedAccessException"/> if the caller lacks the right, and an

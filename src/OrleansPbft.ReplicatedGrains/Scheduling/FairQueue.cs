@@ -26,8 +26,8 @@ internal readonly record struct Lane(string Name, bool IsPostponed)
 internal sealed record LaneHead(long Due, string Key);
 
 /// <summary>
-/// A fair queue of scheduled work in the replicated state (ADR 0065). Lanes with due work take turns (round-robin). The
-/// queue holds only the items' keys, and no operation's cost grows with a lane's length.
+/// A fair queue of scheduled work in the replicated state. Lanes with due work take turns (round-robin). The queue
+/// holds only the items' keys, and no operation's cost grows with a lane's length.
 /// </summary>
 /// <remarks>
 /// An item on which the replicas differ ends its scheduler poll, so <em>suspect</em> lanes are queued separately. A

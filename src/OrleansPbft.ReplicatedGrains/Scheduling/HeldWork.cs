@@ -4,7 +4,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Why scheduled work is <em>held</em>: it cannot run yet, and waits without losing its order (ADR 0091).</summary>
+/// <summary>
+/// Why scheduled work is <em>held</em>: it cannot run yet, and waits without losing its order
+/// (docs/internals/values.md#held-work).
+/// </summary>
 /// <param name="Cause">What the work waits for, such as "the index Asset.Owner". It shows no key and no value.</param>
 /// <param name="Place">Orders the work in a channel of held work. It is about the number of bytes that came before it.</param>
 /// <param name="Attempts">How often in a row the work has been tried.</param>
@@ -23,7 +26,9 @@ internal sealed record HeldHead(string Row, string Method, string Cause, long Si
 /// <summary>Keeps later work behind held work, and wakes held work when its cause may have gone.</summary>
 /// <remarks>
 /// Held work moves to a channel of its own for each sender or stream and each receiver. So it keeps its order, and holds
-/// up no other grain. Only its first item is tried again, with backoff. Waking only shortens that wait.
+/// up no other grain. Only its first item is tried again, with backoff. Waking only shortens that wait. That first item
+/// is ordinary scheduled work, so lanes, the quarantine and the members' shares apply to it. Each one-way call and
+/// stream item costs one seek, to look for held work of its receiver.
 /// </remarks>
 internal sealed class HeldWork(ServiceState state)
 {

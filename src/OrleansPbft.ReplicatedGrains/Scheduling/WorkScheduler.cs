@@ -6,8 +6,8 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Chooses the <see cref="ScheduledWork"/> item for one operation of a <em>scheduler poll</em>, the request that runs
-/// due work (<see cref="PollSchedule"/>), and updates the queues (ADR 0065). The scheduler runs no grain, so a replica
-/// that only applies outcomes can determine which item a failed operation tried.
+/// due work (<see cref="PollSchedule"/>), and updates the queues (docs/internals/fairness.md#scheduled-work). The
+/// scheduler runs no grain, so a replica that only applies outcomes can determine which item a failed operation tried.
 /// </summary>
 /// <remarks>
 /// A <see cref="Lane"/> queues the items that one client has caused for one grain method. Lanes are served round-robin,

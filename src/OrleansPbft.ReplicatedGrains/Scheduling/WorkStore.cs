@@ -10,7 +10,7 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <remarks>
 /// Work that must stay in order waits in a FIFO channel. Each sending grain has a channel for its one-way calls, and
 /// each stream has a channel for its items. The first item of each channel, and all other work, is listed in
-/// <see cref="FairQueue"/>, which decides what runs next (ADR 0065).
+/// <see cref="FairQueue"/>, which decides what runs next.
 /// </remarks>
 internal sealed class WorkStore(ServiceState state)
 {

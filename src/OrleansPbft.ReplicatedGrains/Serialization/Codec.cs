@@ -6,8 +6,8 @@ using MessagePack;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Writes, reads and copies the values of one declared type (ADR 0040, ADR 0066). Equal contents have equal bytes at
-/// every replica, and a value is stored exactly or rejected.
+/// Writes, reads and copies the values of one declared type (docs/internals/values.md#the-encoding). Equal contents
+/// have equal bytes at every replica, and a value is stored exactly or rejected.
 /// </summary>
 /// <remarks>Only a whole value passes these untyped methods. Its parts use those of <see cref="Codec{T}"/>.</remarks>
 internal abstract class Codec(Type type)

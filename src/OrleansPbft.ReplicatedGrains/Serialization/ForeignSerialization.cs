@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Finds instructions for other serializers on which a type may rely. The codecs do not follow those instructions, so
-/// they refuse the type (ADR 0073).
+/// they refuse the type (docs/internals/values.md#lossless-serialization).
 /// </summary>
 internal static class ForeignSerialization
 {

@@ -6,7 +6,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Creates a new object of a type, from which a reader takes the members that its input lacks. The constructor never
-/// receives a value that was read, so it can neither change nor refuse one (ADR 0073).
+/// receives a value that was read, so it can neither change nor refuse one.
 /// </summary>
 internal sealed class MemberDefaults
 {

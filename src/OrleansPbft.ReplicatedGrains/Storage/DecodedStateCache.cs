@@ -5,7 +5,7 @@ namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
 /// Keeps the recently used large states of grains as objects, because copying a state is several times quicker than
-/// decoding it (ADR 0066). Not thread-safe.
+/// decoding it. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// <para><b>Nothing that replicas agree on depends on this cache.</b> An entry is used only for the bytes that it
@@ -40,6 +40,7 @@ internal sealed class DecodedStateCache
         UseState(id, stored) is { } entry ? Copy(entry, codec, target) : Decode(id, codec, stored, reader, target);
 
     /// <summary>Like <see cref="Read"/>, for a read-only method. The cached objects serve as the snapshot.</summary>
+    /// <remarks>The method still gets a copy, because a comparison misses changes such as a list's capacity.</remarks>
     /// <param name="snapshot">
     /// Valid during this transaction, and charged like <see cref="ValueSnapshot.TryCopy"/>. Null if the state was not
     /// cached. The caller must then take the snapshot.

@@ -2,10 +2,14 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The one row in which features keep small values about a grain, each under a name of its own (ADR 0093).</summary>
+/// <summary>
+/// The one row in which features keep small values about a grain, each under a name of its own
+/// (docs/internals/persistence.md#few-rows-for-each-call).
+/// </summary>
 /// <remarks>
 /// A call that changes a grain with a history and several indexes thus reads and writes one such row. The values are not
-/// in the grain's record, because a record means that the grain exists, and a history outlasts its grain.
+/// in the grain's record, because a record means that the grain exists, and a history outlasts its grain. Each read of
+/// a state would also have to skip them there.
 /// </remarks>
 internal readonly struct GrainMetadata(ServiceState state, GrainPath grain)
 {

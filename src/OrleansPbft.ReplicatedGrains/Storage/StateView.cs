@@ -25,7 +25,8 @@ internal readonly record struct FeedValue(byte[]? Bytes, string? Problem = null,
 /// <remarks>
 /// The constructors run in a synthetic call (a probe). A default that comes from the clock, from random numbers or from
 /// the caller has no value until a real call stores it. Which members depend on such an input is unknown. So if a
-/// constructor reads any of these, all members that its object has not stored are left out.
+/// constructor reads any of these, all members that its object has not stored are left out. Comparing two probes would
+/// keep more defaults, but probes can agree by chance.
 /// </remarks>
 /// <param name="call">The built-in call to blame if a constructor hangs.</param>
 internal sealed class StateView(GrainTransaction transaction, string call)

@@ -2,7 +2,11 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Finds and deletes the rows of grain types that the classes no longer have (ADR 0089).</summary>
+/// <summary>Finds and deletes the rows of grain types that the classes no longer have.</summary>
+/// <remarks>
+/// Waiting work and stream items are not sorted by type, so they are not searched. Such work is dropped when it is due,
+/// and items stay until they are displaced.
+/// </remarks>
 internal sealed class RemovedTypes(ServiceState state, GrainClasses classes)
 {
     /// <summary>An item changes at most six rows, with keys of about 1 KiB. That leaves a call most of its outcome.</summary>

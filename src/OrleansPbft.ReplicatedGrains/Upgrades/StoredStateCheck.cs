@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// Checks that the current grain classes can read, without loss, the data that another version has stored (ADR 0039).
+/// Checks that the current grain classes can read, without loss, the data that another version has stored.
 /// </summary>
 /// <param name="options">The cluster's options; null for the defaults.</param>
 internal sealed class StoredStateCheck(

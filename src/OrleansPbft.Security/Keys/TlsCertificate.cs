@@ -10,7 +10,7 @@ namespace OrleansPbft.Security;
 /// </summary>
 /// <remarks>
 /// The key's holder can issue a new certificate, so validity dates would protect nothing. They are not checked, and a
-/// process creates its certificate when it needs one (ADR 0012).
+/// process creates its certificate when it needs one.
 /// </remarks>
 internal static class TlsCertificate
 {

@@ -21,8 +21,9 @@ internal static class TlsPolicy
         && (OperatingSystem.IsLinux() || OperatingSystem.IsWindowsVersionAtLeast(10, 0, 20348));
 
     /// <summary>
-    /// Every system accepts TLS 1.2, because the other side may have nothing newer. ADR 0012 explains why one key can
-    /// safely sign both these handshakes and our own messages.
+    /// Every system accepts TLS 1.2, because the other side may have nothing newer.
+    /// docs/internals/hosts.md#the-links-of-a-federation explains why one key can safely sign both these handshakes and
+    /// our own messages.
     /// </summary>
     private static readonly SslProtocols PinnedProtocols = HasTls13
         ? SslProtocols.Tls12 | SslProtocols.Tls13

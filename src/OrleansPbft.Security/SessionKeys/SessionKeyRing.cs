@@ -156,6 +156,7 @@ internal sealed class SessionKeyRing : IDisposable
         return new(Math.Max(1, generation), ECDiffieHellman.Create(ECCurve.NamedCurves.nistP256), _time.GetTimestamp());
     }
 
+    /// <summary>A party may announce one new key a second, after a short burst.</summary>
     private TokenBucket Bucket(int burst) => new(burst, 1, _time.TimestampFrequency);
 
     private void Drop(SessionPeer client)

@@ -3,7 +3,10 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Security;
 
-/// <summary>Computes and verifies the MACs of one replica or client (ADR 0013). Thread-safe.</summary>
+/// <summary>
+/// Computes and verifies the MACs of one replica or client (docs/internals/requests.md#signatures-and-macs).
+/// Thread-safe.
+/// </summary>
 /// <remarks>
 /// Each side has a short-lived Diffie-Hellman key, its <em>session key</em>, which <see cref="KeyExchange"/> announces.
 /// That key is unrelated to a client's sessions. A number that grows with each new key, the <em>generation</em>,

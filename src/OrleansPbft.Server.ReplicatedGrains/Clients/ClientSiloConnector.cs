@@ -4,6 +4,7 @@ using OrleansPbft.Client;
 namespace OrleansPbft.Server;
 
 /// <summary>Connects the client grains of a silo that has no replica. All sign with the application's key.</summary>
+/// <remarks>The options say where the replicas are. A wrong guess would send calls to Orleans' silo ports.</remarks>
 internal sealed class ClientSiloConnector(IServiceProvider host, SiloApplication application, IGrainFactory grains)
     : IClientConnector
 {

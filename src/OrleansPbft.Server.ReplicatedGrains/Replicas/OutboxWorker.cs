@@ -12,7 +12,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Runs the application's handlers for the outbox requests to this silo's member, and retries each request while it is
-/// pending (ADR 0060).
+/// pending.
 /// </summary>
 /// <remarks>
 /// The worker finds the requests in this silo's replica, which may be behind. So it asks the cluster whether a request

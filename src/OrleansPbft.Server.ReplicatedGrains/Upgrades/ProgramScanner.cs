@@ -6,7 +6,7 @@ using OrleansPbft.ReplicatedGrains;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Finds the application code that replicated grains can run (ADR 0039).</summary>
+/// <summary>Finds the application code that replicated grains can run (docs/internals/values.md#the-program).</summary>
 /// <param name="descriptors">The registrations of the silo's container, which tell which classes are injected.</param>
 internal sealed class ProgramScanner(IServiceCollection descriptors)
 {

@@ -7,6 +7,7 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>Marks this silo as part of an application whose silos all sign their calls with one key.</summary>
+/// <remarks>Silos publish the key's id, to detect differing keys and to choose one that forwards to observers.</remarks>
 internal sealed record SiloApplication(ClusterTarget Client) : IGrainPropertiesProvider
 {
     /// <summary>The grain property with which a silo publishes the id of that key in Orleans' manifest.</summary>

@@ -21,8 +21,7 @@ internal sealed record BackupDownload(
 );
 
 /// <summary>
-/// Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster (ADR
-/// 0050).
+/// Makes backups of the state of this silo's replica, and determines how far each backup lags behind the cluster.
 /// </summary>
 /// <param name="folder">The member's folder; null in a local cluster.</param>
 internal sealed class BackupSource(

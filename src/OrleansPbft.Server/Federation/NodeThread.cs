@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 /// <summary>
 /// Runs a replica on one dedicated thread, in a federation. The thread lasts as long as the replica grain's activation
 /// holds the <see cref="NodeLease"/>. It waits for the sockets, reads them, runs the protocol, flushes the journal and
-/// sends. So no message has to move between threads (ADR 0058).
+/// sends. So no message has to move between threads.
 /// </summary>
 internal sealed class NodeThread(HostClock clock) : IDisposable, IThreadPoolWorkItem
 {

@@ -13,8 +13,8 @@ namespace OrleansPbft.Server;
 /// <remarks>
 /// The grain has neither a signing key nor a journal, and may lose its state at any time. Its replica signs only a
 /// proposal with the next unused sequence number, and refills the queue of a new activation. So a second activation
-/// cannot make the primary equivocate (ADR 0058). A federation activates no leader grain, and orders requests on the
-/// replica's thread.
+/// cannot make the primary equivocate. A federation activates no leader grain, and orders requests on the replica's
+/// thread.
 /// </remarks>
 [Reentrant] // a call that hangs in a call filter must not block later calls; the methods themselves never await
 [KeepAlive]

@@ -16,7 +16,7 @@ namespace OrleansPbft.Server;
 /// them.</para>
 /// <para>An activation does not guarantee exclusive access, because Orleans can run two activations of a grain at once.
 /// So the activation owns its replica through a <see cref="NodeLease"/>, and the next activation continues with the
-/// same log and votes (ADR 0058).</para>
+/// same log and votes.</para>
 /// </remarks>
 /// <param name="federationThread">
 /// Only in a federation: a thread that runs the replica in place of <see cref="RunAsync"/>, and also reads the peers'

@@ -7,8 +7,8 @@ namespace OrleansPbft.Server;
 internal sealed record EndpointUrls(string Value);
 
 /// <summary>
-/// The web server for this library's endpoints, separate from any web server of the application (ADR 0035). It starts
-/// and stops with the application.
+/// The web server for this library's endpoints, separate from any web server of the application
+/// (docs/internals/hosts.md#endpoints-and-callers). It starts and stops with the application.
 /// </summary>
 internal sealed class EndpointServer : IHostedService, IAsyncDisposable
 {

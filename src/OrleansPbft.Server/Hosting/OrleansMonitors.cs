@@ -7,7 +7,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Stops the measurements that Orleans makes for other silos, in a silo that is alone in its Orleans cluster. They would
-/// wake an idle process more than ten times a second (ADR 0017).
+/// wake an idle process more than ten times a second.
 /// </summary>
 /// <remarks>
 /// Orleans has no options for two of its monitors, but disposing of them stops their timers. If a later version renames

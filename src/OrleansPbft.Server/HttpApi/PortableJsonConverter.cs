@@ -8,7 +8,8 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Writes the application's values so that JavaScript reads them without loss: a number that a double cannot hold
-/// becomes a string with the same digits (RFC 7493, section 2.2). Grains accept such strings as arguments.
+/// becomes a string with the same digits (RFC 7493, section 2.2). Grains accept such strings as arguments. Quoting
+/// every <c>long</c> would need types, which states and events do not carry.
 /// </summary>
 internal sealed class PortableJsonConverter : JsonConverter<JsonElement>
 {

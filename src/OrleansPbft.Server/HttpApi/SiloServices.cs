@@ -5,7 +5,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Bundles the silo's services that the HTTP endpoints use. The endpoints may run in a web server with its own service
-/// container (ADR 0035), in which this object is then registered.
+/// container, in which this object is then registered.
 /// </summary>
 /// <param name="Container">The silo's own container, in which the <see cref="IGrainsModule"/> finds its services.</param>
 /// <param name="Member">Hosts this silo's only replica; null in a local cluster.</param>

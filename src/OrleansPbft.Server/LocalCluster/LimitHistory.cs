@@ -6,7 +6,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Records a local cluster's size limits and format version, and the sequence number of each change. These options
-/// influence results, so a replay must execute each batch with the values that applied to that batch (ADR 0039).
+/// influence results, so a replay must execute each batch with the values that applied to that batch.
 /// </summary>
 /// <remarks>The file has a line for each change: sequence number, MaxStateMiB, LedgerMiB and FormatVersion.</remarks>
 internal sealed class LimitHistory

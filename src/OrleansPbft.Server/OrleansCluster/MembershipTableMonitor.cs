@@ -7,7 +7,8 @@ namespace OrleansPbft.Server;
 /// <summary>Notices when Orleans' membership table cannot be read, or has lost data.</summary>
 /// <remarks>
 /// Running silos continue with their cached membership, so the cluster seems healthy. But a silo that restarts cannot
-/// join them again, and a rolling restart would take the quorum away.
+/// join them again, and a rolling restart would take the quorum away. The table is not repaired, because Orleans relies
+/// on its version never going back.
 /// </remarks>
 internal sealed class MembershipTableMonitor(
     IMembershipTable table,

@@ -11,7 +11,8 @@ internal sealed record ReplicaSilo(SiloAddress Address, string Cluster, string M
 /// <summary>Maps each member to the Orleans silo that hosts its replica. Works on any silo. Thread-safe.</summary>
 /// <remarks>
 /// Each silo names its member in its grain manifest, which Orleans copies to all other silos. The silo's name cannot
-/// serve for this, because it belongs to the application: Orleans' Kubernetes hosting needs the pod's name there.
+/// serve for this, because it belongs to the application: Orleans' Kubernetes hosting needs the pod's name there. Nor
+/// can Orleans' silo metadata, which one failed fetch hides for minutes.
 /// </remarks>
 internal sealed class ReplicaSilos(IClusterManifestProvider manifests, GrainTypeResolver types)
 {

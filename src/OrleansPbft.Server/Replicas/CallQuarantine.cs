@@ -7,14 +7,17 @@ using OrleansPbft.Security;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// A circuit breaker for grain calls that hang or end the process (ADR 0064). It records each <see cref="Incident"/>,
-/// and refuses the calls that are in <see cref="Quarantine"/>. All replicas of the process share it. Thread-safe.
+/// A circuit breaker for grain calls that hang or end the process
+/// (docs/internals/endorsement.md#calls-that-hang-or-crash). It records each <see cref="Incident"/>, and refuses the
+/// calls that are in <see cref="Quarantine"/>. All replicas of the process share it. Thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>A process cannot tell whether a call or an operator has killed it. So every crash is an incident at first, and
 /// is <em>pardoned</em>, which removes the incident, when the call proves harmless.</para>
 /// <para>The quarantine cannot change a result. A replica that refuses a call still applies the outcome on which the
 /// other replicas agree.</para>
+/// <para>A call is identified after its class and method are resolved, so another spelling cannot bypass the
+/// quarantine, and a scheduler poll blames the right item.</para>
 /// </remarks>
 internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> log) : IDisposable
 {
@@ -143,7 +146,7 @@ internal sealed class CallQuarantine(TimeProvider time, ILogger<CallQuarantine> 
     /// <summary>Pardons or confirms each crash that interrupted a trial, up to this sequence number.</summary>
     /// <param name="batch">
     /// The slot's batch; null if the replica has fetched a later state instead. Its peers then continued without
-    /// it, so they have survived the trial.
+    /// it, so they have survived the trial. Such evidence can mislead, which is one reason to limit the pardons.
     /// </param>
     public void OnExecuted(SequenceNumber sequence, Batch? batch)
     {

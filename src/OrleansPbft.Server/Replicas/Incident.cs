@@ -9,7 +9,7 @@ internal enum IncidentKind : byte
     CrashInRead,
 }
 
-/// <summary>A call that has hung, or a job during which the process has ended (ADR 0064).</summary>
+/// <summary>A call that has hung, or a job during which the process has ended.</summary>
 /// <param name="Call">Null for a crash while the silo did not mark single calls.</param>
 /// <param name="At">For a crash, this is the time of the next start.</param>
 /// <param name="OpenTrial">The trial that was running at the crash, until its slot is decided; otherwise null.</param>

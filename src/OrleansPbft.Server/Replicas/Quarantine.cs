@@ -2,7 +2,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The calls that a silo refuses because of some incidents, and for how long (ADR 0064).</summary>
+/// <summary>The calls that a silo refuses because of some incidents, and for how long.</summary>
 /// <remarks>
 /// A caller is a client, or one user of a client. Each caller of a method has a quarantine of its own, with the
 /// narrowest pattern that fits its incidents. Callers are cheap to create, so incidents of three callers also start a

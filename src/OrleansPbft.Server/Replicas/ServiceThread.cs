@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The thread on which one replica runs the application's code, and its watchdog (ADR 0064).</summary>
+/// <summary>The thread on which one replica runs the application's code, and its watchdog.</summary>
 /// <remarks>
 /// The thread starts with a job, and ends when no further job has come for a while. Its stack has the same size on
 /// every platform. The watchdog abandons a job that takes too long. If the disk was to blame, the job then ends at its

@@ -8,8 +8,9 @@ namespace OrleansPbft.Server;
 /// that share a client key. Bounded and thread-safe.
 /// </summary>
 /// <remarks>
-/// <para>Such processes sign their requests and add no MACs (ADR 0068), so only those requests create routes. A missing
-/// or wrong route costs only time: the client's retransmission replaces the route, and is answered from the reply
+/// <para>Such processes sign their requests and add no MACs
+/// (docs/internals/requests.md#one-client-key-for-an-application), so only those requests create routes. A missing or
+/// wrong route costs only time: the client's retransmission replaces the route, and is answered from the reply
 /// cache.</para>
 /// <para>The client port adds a route only for a verified request, and over TLS only if the connection has proven that
 /// client's key. A request that a replica forwards adds none. Unverified requests come only through Orleans' own ports,

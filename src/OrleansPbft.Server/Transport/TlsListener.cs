@@ -14,7 +14,7 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.Server;
 
-/// <summary>Kestrel's transport for the TLS port at which a silo accepts peers and clients (ADR 0058).</summary>
+/// <summary>Kestrel's transport for the TLS port at which a silo accepts peers and clients.</summary>
 /// <remarks>
 /// Kestrel's default transport reads each socket continuously on its own threads. This transport reads only on demand.
 /// So after an HTTP upgrade, the replica's own thread can take over reading the socket, with a

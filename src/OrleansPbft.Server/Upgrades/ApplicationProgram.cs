@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Server;
 
-/// <summary>The application code that this process's replicas execute (ADR 0039).</summary>
+/// <summary>The application code that this process's replicas execute.</summary>
 /// <param name="services">The replicated services of one replica.</param>
 internal sealed class ApplicationProgram(IServiceProvider provider, IReplicatedService[] services)
 {

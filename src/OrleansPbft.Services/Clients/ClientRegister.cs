@@ -51,6 +51,7 @@ internal sealed class ClientRegister : IStateMachine, IClientList, ICountedServi
     private const int PageSize = 300;
 
     // Precedes the id in the row of an inherited key. It sorts after the ids, which are the keys of all other rows.
+    // Inherited keys are rows, because a configuration holds only about 2,000 ids, and an export has no configuration.
     private const string InheritedPrefix = "~inherited/";
 
     private readonly OrderedStore _store = new();

@@ -4,7 +4,7 @@ namespace OrleansPbft.Services;
 
 /// <summary>
 /// A configuration's statement that a key is that of a permanent client, or of a domain's authority. The key must prove
-/// that with its signature. Otherwise an organisation could claim another's key, name it and erase its calls (ADR 0077).
+/// that with its signature. Otherwise an organisation could claim another's key, name it and erase its calls.
 /// </summary>
 /// <param name="Holder">The client's name, or the <see cref="AuthorityOf"/> a domain.</param>
 internal readonly record struct ClientClaim(string Holder, ClientId Client)

@@ -7,7 +7,7 @@ using static OrleansPbft.Services.ConfigurationRules;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// Everything that the replicas of one epoch agree on: members, services, options, clients and program (ADR 0049). An
+/// Everything that the replicas of one epoch agree on: members, services, options, clients and program. An
 /// <em>epoch</em> is a period with one configuration, and one instance of PBFT.
 /// </summary>
 /// <remarks>

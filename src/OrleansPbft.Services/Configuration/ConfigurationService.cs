@@ -5,7 +5,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.Services;
 
-/// <summary>The cluster's configuration and the proposals to change it, as a replicated service (ADR 0049).</summary>
+/// <summary>The cluster's configuration and the proposals to change it, as a replicated service.</summary>
 /// <remarks>
 /// The service's table is empty in a new cluster. Later the table holds the members' records, the retired keys, and the
 /// changes that ended the last epoch. The table's header is then the digest of the resulting configuration.

@@ -4,8 +4,7 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The names of one organisation, such as <c>ada@bank</c> in the domain <c>bank</c>, with the keys that may give them
-/// (ADR 0077).
+/// The names of one organisation, such as <c>ada@bank</c> in the domain <c>bank</c>, with the keys that may give them.
 /// </summary>
 internal sealed record Domain(string Name)
 {

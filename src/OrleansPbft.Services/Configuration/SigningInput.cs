@@ -117,7 +117,8 @@ internal readonly struct SigningInput
 
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
-    // Words must be printable text, or a TLS 1.2 handshake could sign a statement with an identity key (ADR 0012).
+    // Words must be printable text, or a TLS 1.2 handshake could sign a statement with an identity key
+    // (docs/internals/hosts.md#the-links-of-a-federation).
     private static SigningInput Of(params string[] words) =>
         new(Digest.Of(Encoding.UTF8.GetBytes($"OrleansPbft/1 statement\0{string.Join('\0', words)}")));
 }

@@ -15,7 +15,7 @@ internal interface IDomainSource
     bool IsPermanent(ReadOnlySpan<byte> operation);
 }
 
-/// <summary>Decides who may erase the body of a ledger entry (ADR 0077).</summary>
+/// <summary>Decides who may erase the body of a ledger entry.</summary>
 /// <param name="directory">Null in a cluster without grains.</param>
 /// <param name="clients">Null in a cluster that serves all clients.</param>
 internal sealed class ErasureRules(RoleAuthorityList authority, IDomainSource? directory, ClientRegister? clients)

@@ -8,8 +8,9 @@ using OrleansPbft.Core;
 namespace OrleansPbft.Services;
 
 /// <summary>
-/// The ledger: the replicated service that records ordered operations in a Merkle log (ADR 0055). It answers queries
-/// for entries, for inclusion proofs, and for the entries that changed a key of the key-value store.
+/// The ledger: the replicated service that records ordered operations in a Merkle log
+/// (docs/internals/trust.md#the-ledger). It answers queries for entries, for inclusion proofs, and for the entries that
+/// changed a key of the key-value store.
 /// </summary>
 /// <remarks>
 /// All replicas give the same answers, except to <see cref="SignCheckpoint"/>. That command works only as an unordered

@@ -8,8 +8,8 @@ namespace OrleansPbft.Storage;
 /// </summary>
 /// <remarks>
 /// <para>A reply to a client need not wait for the Committed record. Every replica of the committing quorum flushed the
-/// batch as prepared before it sent its COMMIT, so the batch survives a crash of all replicas (ADR 0054). The Committed
-/// record is flushed before the replica next sends a message to a peer.</para>
+/// batch as prepared before it sent its COMMIT, so the batch survives a crash of all replicas. The Committed record is
+/// flushed before the replica next sends a message to a peer.</para>
 /// <para>Silos and the simulator use this class in three steps: <see cref="Append"/>, then <see cref="Flush"/> if that
 /// returned true, then <see cref="Perform"/>. Not thread-safe.</para>
 /// </remarks>

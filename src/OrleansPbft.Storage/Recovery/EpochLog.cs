@@ -166,8 +166,9 @@ internal sealed class EpochLog(ClusterConfiguration configuration)
     /// </summary>
     /// <remarks>
     /// If f + 1 journals have the batch, a correct replica has accepted it, so its requests are authentic. That is the
-    /// only evidence for a request that a faulty primary ordered with valid MACs but an invalid signature (ADR 0013).
-    /// Endorsements are such evidence too, because a correct replica tries only requests that it has authenticated.
+    /// only evidence for a request that a faulty primary ordered with valid MACs but an invalid signature
+    /// (docs/internals/requests.md#signatures-and-macs). Endorsements are such evidence too, because a correct replica
+    /// tries only requests that it has authenticated.
     /// </remarks>
     public ImmutableArray<Request> FindUnproven(ChosenBatch chosen) =>
         chosen.Batch.Outcome is not null || chosen.IsConfirmed

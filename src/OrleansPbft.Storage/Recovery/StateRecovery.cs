@@ -13,7 +13,7 @@ internal sealed record RecoverySources(string? Backup, string[] Journals, long[]
 
 /// <summary>
 /// <em>Disaster recovery</em>: rebuilds the newest possible state from a backup file and the surviving journals, when
-/// the cluster cannot continue (ADR 0050).
+/// the cluster cannot continue (docs/internals/trust.md#backups-and-recovery).
 /// </summary>
 /// <remarks>
 /// If at most f journals lie, the result is a certified state plus calls that their clients really sent. The report

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Runs the hashing and storing of a checkpoint on threads that yield the processor to calls (ADR 0093).</summary>
+/// <summary>Runs the hashing and storing of a checkpoint on threads that yield the processor to calls.</summary>
 /// <remarks>
 /// That work comes in bursts, at all replicas at once. Agreement leaves gaps in which it waits for the disk or for
 /// peers, and these threads fill them. Next to a busy thread, each still receives a quarter of a core. With less, a

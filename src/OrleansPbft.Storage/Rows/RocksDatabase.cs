@@ -25,7 +25,9 @@ internal sealed class RocksDatabase : IDisposable
     // before a compaction. Indexes and filters are partitioned, and can be evicted from the block cache. Unpartitioned,
     // their memory would grow with the clients' data: long keys make the index a quarter of the data. No partition is
     // pinned, because in RocksDB 11.12 a file keeps its pinned blocks when it moves out of level 0. Without a limit on
-    // open files, a read-only RocksDB 11.12 returns rows that a range has deleted.
+    // open files, a read-only RocksDB 11.12 returns rows that a range has deleted. Pinned indexes and filters would
+    // save a quarter of a look-up's time. The block cache is smaller than the row cache, because a block also has rows
+    // that nobody needs. Neither LZ4 nor blob files change the rate of calls measurably.
     private static readonly string Settings = $$"""
         max_open_files=256; max_file_opening_threads=1; info_log_level=WARN_LEVEL;
         keep_log_file_num=2; max_log_file_size=1048576; stats_dump_period_sec=0; stats_persist_period_sec=0;

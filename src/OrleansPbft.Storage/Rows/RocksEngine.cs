@@ -3,7 +3,7 @@ using OrleansPbft.Security;
 
 namespace OrleansPbft.Storage;
 
-/// <summary>Keeps the rows of a replica's state in RocksDB, in the subdirectory <c>state</c> (ADR 0053).</summary>
+/// <summary>Keeps the rows of a replica's state in RocksDB, in the subdirectory <c>state</c>.</summary>
 /// <remarks>
 /// <para>A transient read error never loses rows, even if all replicas have the error at the same time.</para>
 /// <para>RocksDB cannot compact a file with a bad block, and stops all writes when it finds such a block. The engine

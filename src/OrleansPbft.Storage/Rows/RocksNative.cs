@@ -6,8 +6,8 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Storage;
 
 /// <summary>
-/// The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. ADR 0053 explains why the NuGet
-/// package's managed binding is not used.
+/// The part of RocksDB's C API (rocksdb/c.h) that <see cref="RocksDatabase"/> uses. The NuGet package's managed binding
+/// is not used, because it takes over a second to start.
 /// </summary>
 internal static unsafe partial class RocksNative
 {

@@ -6,7 +6,7 @@ namespace OrleansPbft.Weaver;
 
 /// <summary>
 /// Reads all IL that the replicated grains of a project can run, and reports code that may differ between replicas,
-/// whose work cannot be limited, or that would silently lose a value (ADR 0047).
+/// whose work cannot be limited, or that would silently lose a value (docs/internals/weaving.md#the-allow-list).
 /// </summary>
 internal sealed class GrainCheck(
     ModuleDefinition project,

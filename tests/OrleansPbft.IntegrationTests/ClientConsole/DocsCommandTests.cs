@@ -10,7 +10,6 @@ public sealed class DocsCommandTests
     {
         var files = Directory
             .EnumerateDirectories(Path.Combine(Repository.Root, "docs"))
-            .Where(static folder => Path.GetFileName(folder) != "adr")
             .SelectMany(static folder => Directory.EnumerateFiles(folder, "*.md"));
 
         var run = await ConsoleRun.OfAsync("docs", "--json");

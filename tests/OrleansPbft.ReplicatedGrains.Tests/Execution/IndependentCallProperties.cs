@@ -51,7 +51,7 @@ public sealed class CostlyGrain(UnreliableMachine machine) : ReplicatedGrain, IC
     }
 }
 
-/// <summary>A call either does not begin, or has the outcome that it would have had alone (ADR 0072).</summary>
+/// <summary>A call either does not begin, or has the outcome that it would have had alone.</summary>
 public sealed class IndependentCallProperties
 {
     private static readonly ProtocolOptions Limits = new()

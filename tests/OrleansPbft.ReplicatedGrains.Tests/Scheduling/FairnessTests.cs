@@ -4,7 +4,7 @@ using OrleansPbft.Core;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Scheduled work takes turns between clients and methods, and keeps its promised order (ADR 0065).</summary>
+/// <summary>Scheduled work takes turns between clients and methods, and keeps its promised order.</summary>
 public sealed class FairnessTests : LogbookRig
 {
     private const int PollsPerLane = 2;

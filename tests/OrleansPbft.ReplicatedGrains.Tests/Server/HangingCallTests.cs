@@ -46,7 +46,7 @@ public sealed class HangingGrain : ReplicatedGrain, IHangingGrain
     }
 }
 
-/// <summary>The watchdog and the quarantine, with real threads and files, and a manual clock (ADR 0064).</summary>
+/// <summary>The watchdog and the quarantine, with real threads and files, and a manual clock.</summary>
 /// <remarks>To simulate a crash, a test copies the files while a call is running, and starts from the copy.</remarks>
 public sealed class HangingCallTests : IDisposable
 {

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Client.Tests;
 
-/// <summary>What the users of one key keep of their rate beside one of them (ADR 0081).</summary>
+/// <summary>What the users of one key keep of their rate beside one of them.</summary>
 public sealed class SlowUserTests
 {
     private static readonly Dictionary<string, Callers> Groups = new()

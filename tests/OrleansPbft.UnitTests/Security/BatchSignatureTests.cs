@@ -3,7 +3,7 @@ using static OrleansPbft.Security.Tests.TestKeys;
 
 namespace OrleansPbft.Security.Tests;
 
-/// <summary>One signature over many replies proves each of them and nothing else (ADR 0003).</summary>
+/// <summary>One signature over many replies proves each of them and nothing else.</summary>
 public sealed class BatchSignatureTests : IDisposable
 {
     private readonly TestKeys _cluster = new();

@@ -5,7 +5,7 @@ using OrleansPbft.Simulator.Network;
 
 namespace OrleansPbft.Simulator.Tests;
 
-/// <summary>What a silo's host loop does for the state machines, in a whole cluster (ADR 0058).</summary>
+/// <summary>What a silo's host loop does for the state machines, in a whole cluster.</summary>
 public sealed class HostLoopTests : IDisposable
 {
     private static readonly ProtocolOptions Options = new()

@@ -2,7 +2,7 @@ using OrleansPbft.Simulator.Retries;
 
 namespace OrleansPbft.Simulator.Tests;
 
-/// <summary>Checks the promise of ADR 0082: what a caller is told about a call id is what has happened.</summary>
+/// <summary>Checks that what a caller is told about a call id is what has happened.</summary>
 public sealed class RetrySweepTests(ITestOutputHelper output)
 {
     [Fact]

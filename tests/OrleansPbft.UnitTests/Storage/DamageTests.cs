@@ -363,7 +363,7 @@ public sealed class DamageTests
 
     /// <summary>
     /// A journal in another format version must not be reported as damaged. If operators moved it away at every
-    /// replica, as they do after damage, the cluster would lose its data (ADR 0027).
+    /// replica, as they do after damage, the cluster would lose its data (docs/internals/persistence.md#the-journal).
     /// </summary>
     [Theory]
     [InlineData(1, "use the build that wrote it")]

@@ -4,7 +4,8 @@ namespace OrleansPbft.Core;
 /// <remarks>
 /// A checkpoint interval changes over 100,000 rows, which live for seconds. As separate objects, the garbage collector
 /// would move each twice, and every pass over them would miss the processor's cache. A copy keeps its whole page alive,
-/// so whoever keeps a row for longer than a checkpoint calls <see cref="Row.Detach"/>.
+/// so whoever keeps a row for longer than a checkpoint calls <see cref="Row.Detach"/>. The copies make a call allocate
+/// up to a fifth more, but they die young.
 /// </remarks>
 /// <param name="maxBytes">Once the pages have this size, rows are returned as they are.</param>
 internal sealed class RowArena(long maxBytes = long.MaxValue)

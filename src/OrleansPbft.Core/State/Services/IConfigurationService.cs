@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core;
 
-/// <summary>The service whose state is the cluster's configuration. It decides when an epoch ends (ADR 0049).</summary>
+/// <summary>The service whose state is the cluster's configuration. It decides when an epoch ends.</summary>
 /// <remarks>
 /// The service stores the digest of the configuration that applies next in its <see cref="StateTable.Header"/>, which
 /// the state's digest covers. So a quorum that signs an epoch's last checkpoint also confirms which configuration

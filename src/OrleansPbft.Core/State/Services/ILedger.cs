@@ -1,7 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The ledger, as the replicated state uses it (ADR 0055). Its size does not count against
+/// The ledger, as the replicated state uses it. Its size does not count against
 /// <see cref="ProtocolOptions.MaxStateMiB"/>.
 /// </summary>
 internal interface ILedger

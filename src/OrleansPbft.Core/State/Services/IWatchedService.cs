@@ -1,8 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// A service with long polls (ADR 0060). A <em>topic</em> is a name that the service chooses for something that can
-/// change.
+/// A service with long polls. A <em>topic</em> is a name that the service chooses for something that can change.
 /// </summary>
 internal interface IWatchedService
 {

@@ -10,8 +10,9 @@ internal sealed record QuotaMembers(
 );
 
 /// <summary>
-/// Each member's usage and quota of the state, as of the start of a batch (ADR 0087). The state counts as full only for
-/// a member that has reached its quota. Thread-safe.
+/// Each member's usage and quota of the state, as of the start of a batch
+/// (docs/internals/fairness.md#shares-of-the-quota). The state counts as full only for a member that has reached its
+/// quota. Thread-safe.
 /// </summary>
 internal sealed class MemberQuota
 {

@@ -2,7 +2,8 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// Says for which service of a cluster an operation is: its first byte is 0x80 plus the index of the service. If the
-/// cluster has only one service, there is no such byte (ADR 0027).
+/// cluster has only one service, there is no such byte. A name would be longer, and the cluster's id covers the
+/// services' order.
 /// </summary>
 internal static class ServiceAddress
 {

@@ -5,7 +5,7 @@ namespace OrleansPbft.Core;
 
 /// <summary>
 /// All <see cref="Session"/>s, as part of the replicated state. With them, each request executes at most once
-/// (ADR 0044).
+/// (docs/internals/requests.md#sessions).
 /// </summary>
 /// <remarks>
 /// <para>A session begins with its first executed request. It is never removed before its expiry, and executes nothing

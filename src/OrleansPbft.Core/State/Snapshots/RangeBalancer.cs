@@ -78,7 +78,8 @@ internal sealed class RangeBalancer(long limit, IRowReader rows)
     /// <remarks>
     /// A range's hash is the sum of its rows' hashes (<see cref="LtHash"/>). So the first part is not even read: its hash
     /// is the range's hash minus the hashes of the other parts. Lists and logs grow at their ends, so most of their rows
-    /// are never hashed again.
+    /// are never hashed again. The range is not verified, so a silently wrong row can make this replica's checkpoint
+    /// differ. The replica then reports a divergence, and fetches the certified ranges.
     /// </remarks>
     private StateRange[] Split(StateRange range)
     {

@@ -5,8 +5,8 @@ using System.Text.Unicode;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// The summary of a state. The state's digest covers this header, the configuration and the sequence number (ADR 0027,
-/// ADR 0053).
+/// The summary of a state. The state's digest covers this header, the configuration and the sequence number
+/// (docs/internals/persistence.md#rows-and-their-digest).
 /// </summary>
 /// <remarks>
 /// A state consists of tables. The first table holds the client sessions and has no name. The other tables belong to

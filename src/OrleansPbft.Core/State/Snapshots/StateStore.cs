@@ -4,8 +4,9 @@ using System.Collections.Immutable;
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Keeps the replicated state in a storage, as it was at one certified checkpoint (ADR 0053). The state consists of a
-/// <see cref="StateHeader"/>, the rows, and the range index with the ranges' hashes. Not thread-safe.
+/// Keeps the replicated state in a storage, as it was at one certified checkpoint
+/// (docs/internals/persistence.md#checkpoints). The state consists of a <see cref="StateHeader"/>, the rows, and the
+/// range index with the ranges' hashes. Not thread-safe.
 /// </summary>
 /// <remarks>
 /// After any crash, the stored rows either match the stored header or are marked as unverified, because each step is

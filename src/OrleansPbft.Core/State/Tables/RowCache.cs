@@ -1,8 +1,7 @@
 namespace OrleansPbft.Core;
 
 /// <summary>
-/// Reads the rows that one table had at the last checkpoint, and keeps the recently used rows in memory (ADR 0067).
-/// Thread-safe.
+/// Reads the rows that one table had at the last checkpoint, and keeps the recently used rows in memory. Thread-safe.
 /// </summary>
 /// <remarks>
 /// <para>Each cached row matches the current checkpoint, or is shadowed by a change that the <see cref="TableBuffer"/>

@@ -2,7 +2,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// <see cref="FaultMode.Crash"/>: the replica is paused, and handles no input. Messages that were about to be sent are
-/// lost.
+/// lost. The process does not end, because it may host several replicas.
 /// </summary>
 internal sealed class Crash(BehaviourContext context) : Silent(context)
 {

@@ -12,7 +12,9 @@ internal readonly record struct ReplicaProgress(
     Instant AgreedTime
 );
 
-/// <summary>Derives one replica's health from the HEALTH messages of its peers (ADR 0051).</summary>
+/// <summary>
+/// Derives one replica's health from the HEALTH messages of its peers (docs/internals/hosts.md#readiness).
+/// </summary>
 /// <remarks>
 /// A peer is available if its reports show that it can vote with this replica. A replica is ready if it can vote and
 /// forms a quorum with its available peers. Invariant: while a quorum of correct replicas works, each of them is ready,
@@ -78,6 +80,10 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
     /// The median duration of recent flushes. It is zero until five were measured, because the first flushes are
     /// unusually slow.
     /// </summary>
+    /// <remarks>
+    /// The last nine flushes count regardless of their age, so that rare writes suffice. A disk that was repaired while
+    /// the cluster was idle may thus cause one needless view change.
+    /// </remarks>
     public TimeSpan FlushTime
     {
         get
@@ -89,7 +95,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     /// <summary>
     /// True if enough available peers flush much faster that they form a quorum with this replica. This replica should
-    /// then not be the primary (ADR 0042).
+    /// then not be the primary.
     /// </summary>
     /// <remarks>
     /// A quorum minus this replica is more than f peers, so at least one of the faster peers is correct. Faulty peers
@@ -285,6 +291,7 @@ internal sealed class HealthTracker(ReplicaId self, ProtocolOptions options, Hos
 
     private bool IsStalled(Instant now) => _own.HasPendingRequests && now.Since(_progressAt) > TimeLimits.Stall;
 
+    /// <summary>True if a peer has stalled behind this replica. It may have lost batches that were executed.</summary>
     private bool StaysBehind(ReplicaId peer, Instant now) =>
         Recent(peer, now) is { Health.Condition: ReplicaCondition.Normal } heard
         && heard.Health.LastExecuted < _own.LastExecuted

@@ -4,7 +4,7 @@ namespace OrleansPbft.Node;
 
 /// <summary>
 /// What one replica saw of a slot before the proposal: the draft, its own trial of the draft's grain calls, and the
-/// endorsements (ADR 0063). Times are in microseconds since 1970; 0 means never.
+/// endorsements. Times are in microseconds since 1970; 0 means never.
 /// </summary>
 /// <param name="replicas">The number of replicas; 0 if no messages are recorded.</param>
 internal sealed class TrialTimeline(int replicas)

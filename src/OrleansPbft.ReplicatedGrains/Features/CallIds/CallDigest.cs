@@ -11,7 +11,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// A digest has two halves, and one equal half is enough. The first covers the call as it was sent, so a process can
 /// repeat its own call after any upgrade. The second leaves out the parameters and members that have their defaults.
 /// So it is equal for the programs before and after such a member was added. Both ignore the order of members. If the
-/// halves are equal, the digest has only one.
+/// halves are equal, the digest has only one. A missing member may have an initializer, so incomplete arguments are
+/// first decoded and encoded again. Comparing decoded arguments instead would mean storing all of them.
 /// </remarks>
 internal static class CallDigest
 {

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Owns the rows with which a <see cref="CallIdGuard"/> gives each call id one outcome (ADR 0082).</summary>
+/// <summary>Owns the rows with which a <see cref="CallIdGuard"/> gives each call id one outcome.</summary>
 internal sealed class CallIdFeature : CallFeature
 {
     public override RowKind[] Rows =>

@@ -6,7 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Stores the outcome of each call that has an id, so that a client can retry the call safely (ADR 0082).</summary>
+/// <summary>Stores the outcome of each call that has an id, so that a client can retry the call safely.</summary>
 /// <remarks>A call reads and writes one row. The <see cref="CallIdSweeper"/> deletes that row after it has expired.</remarks>
 /// <param name="now">The agreed time.</param>
 internal readonly struct IdempotencyStore(ServiceState state, Instant now)

@@ -2,8 +2,11 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Allows a signed write at most one <see cref="SignedOutcome"/>, even if resent (ADR 0080).</summary>
-/// <remarks>Only the status Done is final, because a relay can provoke a rejection.</remarks>
+/// <summary>Allows a signed write at most one <see cref="SignedOutcome"/>, even if resent.</summary>
+/// <remarks>
+/// Only the status Done is final, because a relay can provoke a rejection. A call without an agreed outcome spends no
+/// id. Otherwise replicas would have to verify its signature after ordering, and in each replay.
+/// </remarks>
 internal sealed class SignedCallGuard(RunningCall call, SignedCall signed) : CallIdGuard(call, signed.Call)
 {
     /// <summary>How long a signed call's id is kept. Proofs of absence rely on this, so no option changes it.</summary>

@@ -6,10 +6,10 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>
-/// A bounded log of the latest events, which is part of the replicated state (ADR 0048). There is a log for each grain
-/// class, for each stream namespace, for all calls of grain observers, and for changes to stored grain data. Each
-/// subscriber remembers the position of the last event that it has read. Replicas do not track subscribers, so a slow
-/// subscriber cannot cause backpressure.
+/// A bounded log of the latest events, which is part of the replicated state
+/// (docs/internals/features.md#events-and-streams). There is a log for each grain class, for each stream namespace, for
+/// all calls of grain observers, and for changes to stored grain data. Each subscriber remembers the position of the
+/// last event that it has read. Replicas do not track subscribers, so a slow subscriber cannot cause backpressure.
 /// </summary>
 /// <remarks>
 /// <para>The log accepts only positions that it has issued itself. So any other position, such as one that a restore

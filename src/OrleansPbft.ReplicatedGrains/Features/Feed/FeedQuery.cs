@@ -4,7 +4,9 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Answers one call of a projection that follows the <see cref="ChangeFeed"/> (ADR 0069).</summary>
+/// <summary>
+/// Answers one call of a projection that follows the <see cref="ChangeFeed"/> (docs/internals/features.md#projections).
+/// </summary>
 /// <param name="sources">The data that the caller wants, and may read.</param>
 internal sealed class FeedQuery(GrainTransaction transaction, ValueSource[] sources)
 {

@@ -4,7 +4,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Writes and reads the histories of grains (ADR 0078).</summary>
+/// <summary>Writes and reads the histories of grains (docs/internals/features.md#histories).</summary>
 internal sealed class HistoryFeature : CallFeature
 {
     private static readonly (HistoryParts Part, GrainData Right)[] Rights =

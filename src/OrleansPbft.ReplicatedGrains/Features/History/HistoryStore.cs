@@ -17,7 +17,7 @@ internal readonly record struct HistoryHeader(long Last, long Erased, long Expir
     public long First => Math.Max(Erased, Expired) + 1;
 }
 
-/// <summary>The history of one <i>subject</i>: a grain, or a built-in thing whose name begins with a tilde (ADR 0078).</summary>
+/// <summary>The history of one <i>subject</i>: a grain, or a built-in thing whose name begins with a tilde.</summary>
 /// <remarks>
 /// The header is in the subject's <see cref="GrainMetadata"/>. Each entry is a row, whose key follows from its number.
 /// So appending writes two rows, and a page is one scan. The keys include <see cref="HistoryHeader.Erased"/>, so an

@@ -8,7 +8,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>A property with an <see cref="IndexedAttribute"/> (ADR 0079).</summary>
+/// <summary>A property with an <see cref="IndexedAttribute"/>.</summary>
 /// <remarks>
 /// An <em>index term</em> is the ordered encoding of the property's value. No term is a prefix of another.
 /// </remarks>

@@ -5,7 +5,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Maintains and queries the indexes of grains (ADR 0079).</summary>
+/// <summary>Maintains and queries the indexes of grains (docs/internals/features.md#indexes).</summary>
 internal sealed class IndexFeature : CallFeature
 {
     private const int MaxSampled = 1000;

@@ -3,7 +3,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Begins the <see cref="MigrationScan"/> after an upgrade, and reports its progress (ADR 0090).</summary>
+/// <summary>Begins the <see cref="MigrationScan"/> after an upgrade, and reports its progress.</summary>
 internal sealed class MigrationFeature : CallFeature
 {
     private const int MaxListedFailures = 20;

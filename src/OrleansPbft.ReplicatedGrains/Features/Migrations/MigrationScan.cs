@@ -3,7 +3,10 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The scan that migrates the grains which nobody calls, and purges their retired values (ADR 0090).</summary>
+/// <summary>
+/// The scan that migrates the grains which nobody calls, and purges their retired values
+/// (docs/internals/values.md#migrations).
+/// </summary>
 /// <remarks>
 /// Each <see cref="MigrationInvocation"/> is a transaction with the full limits, so a failure undoes only that step. The
 /// grain is then listed as failed, as is one that needs more than a slice. Further passes try the failed grains again, with backoff, for as long as there are any.

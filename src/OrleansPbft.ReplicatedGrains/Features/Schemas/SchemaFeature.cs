@@ -3,7 +3,13 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>Records the schemas that calls rely on, and compares new classes with them (ADR 0074).</summary>
+/// <summary>
+/// Records the schemas that calls rely on, and compares new classes with them (docs/internals/values.md#schemas).
+/// </summary>
+/// <remarks>
+/// The first call that stores a kind of value adds it to the schema, because the classes of events are in no signature.
+/// Only calls to a class evaluate its defaults, because that runs the application's constructors.
+/// </remarks>
 internal sealed class SchemaFeature : CallFeature
 {
     private readonly HashSet<SchemaUse> _recorded = []; // what the stored schemas are known to cover

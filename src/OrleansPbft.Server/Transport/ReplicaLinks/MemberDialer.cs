@@ -8,6 +8,10 @@ namespace OrleansPbft.Server;
 /// Opens every connection that a silo needs beside its links: for its own client, and for epochs and status. So those
 /// connections work wherever a link works, whichever side can dial. Thread-safe.
 /// </summary>
+/// <remarks>
+/// The silo reaches its own port through an in-process stream, because many routers lack NAT loopback. That stream
+/// keeps TLS, so clients need no second code path.
+/// </remarks>
 /// <param name="self">The name of this silo's member.</param>
 internal sealed class MemberDialer(
     string self,

@@ -19,7 +19,7 @@ namespace OrleansPbft.Server;
 /// time, and asks for a connection only while it has no connection. A greeting thus shows that the peer has lost the
 /// current connection, so an accepted greeting always replaces it. If both sides greet at once, the replica with the
 /// lower id refuses the incoming greeting, and the replica with the higher id waits for that refusal before it accepts.
-/// So only one connection opens (ADR 0012).</para>
+/// So only one connection opens.</para>
 /// <para>The two sides enter a new epoch at different times. The link survives that if both TLS keys and the peer's
 /// address stay the same. Envelopes flow only while both sides have announced the same epoch.</para>
 /// </remarks>

@@ -2,8 +2,7 @@ namespace OrleansPbft.Server;
 
 /// <summary>
 /// Gives this silo connections to peers that it cannot dial. A <em>reverse connection</em> begins as a peer's greeting
-/// that opens no link. The peer then serves the connection as if its own TLS port had accepted it (ADR 0092).
-/// Thread-safe.
+/// that opens no link. The peer then serves the connection as if its own TLS port had accepted it. Thread-safe.
 /// </summary>
 internal sealed class ReverseConnections(TimeProvider time, IHostApplicationLifetime lifetime)
 {

@@ -9,7 +9,7 @@ namespace OrleansPbft.Storage;
 /// </summary>
 /// <remarks>
 /// Writing zeroes allocates the disk blocks, which merely setting the length would not do. An append then changes no
-/// allocation metadata, so flushes are several times faster and do not find the disk full (ADR 0011). Unless
+/// allocation metadata, so flushes are several times faster and do not find the disk full. Unless
 /// <see cref="JournalOptions.Inline"/> is set, a spare file for the next segment is filled in the background.
 /// </remarks>
 internal sealed class SegmentAllocator(

@@ -5,7 +5,7 @@ using OrleansPbft.Server.Tests.Support;
 
 namespace OrleansPbft.Server.Tests;
 
-/// <summary>Primaries take turns in a running silo (ADR 0042).</summary>
+/// <summary>Primaries take turns in a running silo.</summary>
 public sealed class RotationTests
 {
     private static readonly TimeSpan Long = TimeSpan.FromMinutes(1);

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Server.Tests.Transport;
 
-/// <summary>At the client port: a client that floods is slowed down, and only it pays for that (ADR 0015).</summary>
+/// <summary>At the client port: a client that floods is slowed down, and only it pays for that.</summary>
 public sealed class FloodTests
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);

@@ -33,7 +33,7 @@ public interface IClosedGate : IReplicatedGrain, IGrainWithStringKey
     Task<string> Log();
 }
 
-/// <summary>Scheduled work that cannot run yet waits in order, and never vanishes (ADR 0091).</summary>
+/// <summary>Scheduled work that cannot run yet waits in order, and never vanishes.</summary>
 public sealed class HeldWorkTests
 {
     [Fact]

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>What a client does when it is told Busy (ADR 0015).</summary>
+/// <summary>What a client does when it is told Busy.</summary>
 public sealed class BusyClientTests
 {
     private static readonly ClientSessionOptions Options = new()

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>How a client chooses the ids of its sessions, and corrects its clock from refusals (ADR 0044).</summary>
+/// <summary>How a client chooses the ids of its sessions, and corrects its clock from refusals.</summary>
 public sealed class SessionIdSourceTests
 {
     private static readonly ProtocolOptions Options = new() { Cluster = new(4) };

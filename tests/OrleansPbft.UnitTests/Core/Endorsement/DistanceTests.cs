@@ -4,8 +4,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Counts the message delays of a grain call, when every message takes the same time and nothing else takes any
-/// (ADR 0094).
+/// Counts the message delays of a grain call, when every message takes the same time and nothing else takes any.
 /// </summary>
 public sealed class DistanceTests : IDisposable
 {

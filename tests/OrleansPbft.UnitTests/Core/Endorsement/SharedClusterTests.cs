@@ -1,6 +1,9 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>The targets of ADR 0081: what a busy honest client keeps of its rate, at four nodes on a virtual clock.</summary>
+/// <summary>
+/// Checks the targets in docs/guides/sizing.md#several-clients: what a busy honest client keeps of its rate, at four
+/// nodes on a virtual clock.
+/// </summary>
 [Trait("Category", "Long")]
 public sealed class SharedClusterTests
 {

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core.Tests;
 
 /// <summary>
 /// The leader delays a batch while requests of many sessions keep arriving, and a faulty client can hardly exploit that
-/// delay (ADR 0017).
+/// delay.
 /// </summary>
 public sealed class AdaptiveBatchingTests
 {

@@ -1,11 +1,10 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>How long a batch waits, and how much of it one client may fill (ADR 0017).</summary>
+/// <summary>How long a batch waits, and how much of it one client may fill.</summary>
 public sealed class BatchWaitTests : LeaderTestBase
 {
     /// <summary>
-    /// ADR 0017: after a batch of several requests, the leader waits for as many again, in addition to those that wait
-    /// already.
+    /// After a batch of several requests, the leader waits for as many again, in addition to those that wait already.
     /// </summary>
     [Fact]
     public void A_batch_waits_for_new_requests_of_clients_that_were_just_answered()
@@ -52,7 +51,7 @@ public sealed class BatchWaitTests : LeaderTestBase
 
     /// <summary>
     /// The leader waits for returning clients no longer than their last batch took. It then expects as many requests
-    /// for the next batch as actually arrived (ADR 0017).
+    /// for the next batch as actually arrived.
     /// </summary>
     [Theory]
     [InlineData(2, 2)]
@@ -81,9 +80,7 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Equal(2, Assert.Single(Proposals).Batch.Requests.Length);
     }
 
-    /// <summary>
-    /// The wait for returning clients begins when the first of their new requests arrives (ADR 0017).
-    /// </summary>
+    /// <summary>The wait for returning clients begins when the first of their new requests arrives.</summary>
     [Fact]
     public void The_first_returning_request_waits_for_the_others_as_long_as_the_last_batch_took()
     {
@@ -102,7 +99,7 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Single(Proposals);
     }
 
-    /// <summary>ADR 0017: a request is proposed at once if it arrives when no others are expected any more.</summary>
+    /// <summary>A request is proposed at once if it arrives when no others are expected any more.</summary>
     [Fact]
     public void A_request_after_a_pause_is_proposed_at_once()
     {
@@ -116,7 +113,7 @@ public sealed class BatchWaitTests : LeaderTestBase
         Assert.Single(Proposals);
     }
 
-    /// <summary>ADR 0017: a request waits no longer than the last batch took, even with a batch in flight.</summary>
+    /// <summary>A request waits no longer than the last batch took, even with a batch in flight.</summary>
     [Fact]
     public void A_batch_closes_after_waiting_as_long_as_the_last_batch_took()
     {
@@ -135,8 +132,8 @@ public sealed class BatchWaitTests : LeaderTestBase
     }
 
     /// <summary>
-    /// ADR 0017: while the pipeline is busy, a flooding client gets no more of each batch than the others. Before and
-    /// after that, it gets what is left.
+    /// While the pipeline is busy, a flooding client gets no more of each batch than the others. Before and after that,
+    /// it gets what is left.
     /// </summary>
     [Fact]
     public void A_flooding_client_does_not_fill_the_batches_of_others()
@@ -181,8 +178,8 @@ public sealed class BatchWaitTests : LeaderTestBase
     }
 
     /// <summary>
-    /// ADR 0017: a flooding client has its next request ready when its last one is executed, so the leader does not
-    /// wait for another one.
+    /// A flooding client has its next request ready when its last one is executed, so the leader does not wait for
+    /// another one.
     /// </summary>
     [Fact]
     public void The_leader_does_not_wait_for_a_flooding_client()

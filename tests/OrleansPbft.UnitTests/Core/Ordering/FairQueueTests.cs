@@ -3,8 +3,8 @@ using System.Diagnostics;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Tests the primary's deficit round-robin queue, in which clients take turns (ADR 0015). A client's debt is the number
-/// of turns that it must skip after a large request.
+/// Tests the primary's deficit round-robin queue, in which clients take turns. A client's debt is the number of turns
+/// that it must skip after a large request.
 /// </summary>
 public sealed class FairQueueTests
 {
@@ -131,7 +131,7 @@ public sealed class FairQueueTests
 
     /// <summary>
     /// The other clients have one request at a time. The share of a client with many requests is then 1 plus 8 divided
-    /// by the number of other clients, because the overhead of a batch equals that of 8 requests (ADR 0017).
+    /// by the number of other clients, because the overhead of a batch equals that of 8 requests.
     /// </summary>
     [Theory]
     [InlineData(0, 100)]
@@ -157,9 +157,7 @@ public sealed class FairQueueTests
         Assert.Throws<UnreachableException>(() => _queue.Take());
     }
 
-    /// <summary>
-    /// If all clients have many requests, all get large shares, even if their backlogs differ (ADR 0017).
-    /// </summary>
+    /// <summary>If all clients have many requests, all get large shares, even if their backlogs differ.</summary>
     [Fact]
     public void Clients_get_large_shares_if_all_of_them_have_many_requests()
     {
@@ -177,9 +175,7 @@ public sealed class FairQueueTests
         Assert.Equal(31 + 32 + 33 + (17 * 34), TakeAll().Count);
     }
 
-    /// <summary>
-    /// ADR 0017: requests in flight count, and a client that was just answered still counts for a while.
-    /// </summary>
+    /// <summary>Requests in flight count, and a client that was just answered still counts for a while.</summary>
     [Fact]
     public void Shares_include_requests_in_flight_and_clients_that_were_just_answered()
     {
@@ -205,9 +201,7 @@ public sealed class FairQueueTests
         Assert.Equal(99, _queue.Ready); // the other clients no longer count
     }
 
-    /// <summary>
-    /// ADR 0017: a request that was held back counts as waiting only since it came within its client's share.
-    /// </summary>
+    /// <summary>A request that was held back counts as waiting only since it came within its client's share.</summary>
     [Fact]
     public void A_held_back_request_counts_as_waiting_only_once_it_is_within_the_share()
     {
@@ -226,7 +220,7 @@ public sealed class FairQueueTests
         Assert.Equal((1, At(5)), (_queue.Ready, _queue.ReadySince));
     }
 
-    /// <summary>ADR 0017: if shares do not apply, every client gets all it asks for.</summary>
+    /// <summary>If shares do not apply, every client gets all it asks for.</summary>
     [Fact]
     public void No_request_is_held_back_if_shares_do_not_apply()
     {

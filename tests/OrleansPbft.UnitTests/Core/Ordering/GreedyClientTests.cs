@@ -2,7 +2,7 @@ namespace OrleansPbft.Core.Tests;
 
 /// <summary>
 /// One client sends many requests at once, while other clients send one at a time. The greedy client's requests wait
-/// long, and backups must not blame the primary for that (ADR 0015, ADR 0017).
+/// long, and backups must not blame the primary for that.
 /// </summary>
 [Trait("Category", "Long")]
 public sealed class GreedyClientTests

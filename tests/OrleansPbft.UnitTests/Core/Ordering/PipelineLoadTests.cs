@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Whether a pipeline is busy (ADR 0017).</summary>
+/// <summary>Whether a pipeline is busy.</summary>
 public sealed class PipelineLoadTests
 {
     private readonly PipelineLoad _load = new(TimeSpan.FromMilliseconds(100));

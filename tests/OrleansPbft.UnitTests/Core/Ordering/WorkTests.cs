@@ -2,9 +2,7 @@ using System.Buffers;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>
-/// One client cannot make a batch take long, and nobody is blamed for the time that it does take (ADR 0037).
-/// </summary>
+/// <summary>One client cannot make a batch take long, and nobody is blamed for the time that it does take.</summary>
 public sealed class WorkTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);

@@ -1,6 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>Correct primaries take turns while a cluster is busy, and that costs little (ADR 0042).</summary>
+/// <summary>Correct primaries take turns while a cluster is busy, and that costs little.</summary>
 public sealed class RotationTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);

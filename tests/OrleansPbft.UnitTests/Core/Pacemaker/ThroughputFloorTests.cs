@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// Whatever a Byzantine primary does with its terms, 64 clients keep half of their throughput over a minute (ADR 0042).
+/// Whatever a Byzantine primary does with its terms, 64 clients keep half of their throughput over a minute.
 /// </summary>
 /// <remarks>
 /// The first f replicas are Byzantine, so their terms follow each other. They never resign, and suspect nobody.

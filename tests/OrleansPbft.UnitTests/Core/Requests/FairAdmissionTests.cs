@@ -1,8 +1,6 @@
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>
-/// Tests which clients' requests a replica admits to its pool, and which clients are told Busy (ADR 0015).
-/// </summary>
+/// <summary>Tests which clients' requests a replica admits to its pool, and which clients are told Busy.</summary>
 public sealed class FairAdmissionTests
 {
     /// <summary>

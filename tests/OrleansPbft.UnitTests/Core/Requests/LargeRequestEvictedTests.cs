@@ -12,7 +12,7 @@ public sealed class LargeRequestEvictedTests
     private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(5);
 
     /// <summary>
-    /// ADR 0015: to admit the first request of a client, a replica evicts the last request of the client that has most.
+    /// To admit the first request of a client, a replica evicts the last request of the client that has most.
     /// </summary>
     /// <param name="colluders">
     /// Faulty clients, which share the places evenly: 315 each if there are 12, and 1,365 each if there are 2.

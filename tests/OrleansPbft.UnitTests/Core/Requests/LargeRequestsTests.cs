@@ -3,8 +3,7 @@ using System.Runtime.InteropServices;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// One client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry
-/// (ADR 0038).
+/// One client cannot have a correct primary replaced by sending more bytes than the links between the replicas carry.
 /// </summary>
 public sealed class LargeRequestsTests
 {

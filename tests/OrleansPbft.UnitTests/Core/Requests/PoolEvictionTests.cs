@@ -10,7 +10,7 @@ public sealed class PoolEvictionTests
     private const int Victim = 50;
     private const int Large = 256 << 10; // MaxRequestBytes
 
-    /// <summary>ADR 0015: there is always room for the first request of one more client.</summary>
+    /// <summary>There is always room for the first request of one more client.</summary>
     /// <param name="colluders">
     /// Faulty clients. They fill half of the room in bytes, half of the rest, and so on. Eight do not fill it, nine do.
     /// </param>

@@ -2,7 +2,7 @@ namespace OrleansPbft.Core.Tests;
 
 /// <summary>
 /// A client follows the redirect in a NotPrimary reply from the replica that it asked. A false redirect delays the
-/// request no more than no reply would (ADR 0042).
+/// request no more than no reply would.
 /// </summary>
 public sealed class RedirectTests
 {

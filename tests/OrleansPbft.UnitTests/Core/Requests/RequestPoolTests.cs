@@ -2,9 +2,7 @@ using static OrleansPbft.Core.Tests.Claims;
 
 namespace OrleansPbft.Core.Tests;
 
-/// <summary>
-/// A backup forwards requests at a limited rate, and tells their clients who the primary is (ADR 0042).
-/// </summary>
+/// <summary>A backup forwards requests at a limited rate, and tells their clients who the primary is.</summary>
 public sealed class RequestPoolTests
 {
     private static readonly TimeSpan Ms = TimeSpan.FromMilliseconds(1);

@@ -3,8 +3,7 @@ using static OrleansPbft.Core.ReplyStatus;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A request is executed at most once. No session is removed before its expiry, and nothing executes in it afterwards
-/// (ADR 0044).
+/// A request is executed at most once. No session is removed before its expiry, and nothing executes in it afterwards.
 /// </summary>
 /// <remarks>Times are in seconds after noon. The table has room for 64 sessions, so 2 count as nearly empty.</remarks>
 public sealed class SessionTableTests

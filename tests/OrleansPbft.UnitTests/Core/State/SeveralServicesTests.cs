@@ -4,7 +4,7 @@ using OrleansPbft.Simulator;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// ADR 0027: several services run side by side. Each gets only its own operations, and has its own part of the state.
+/// Several services run side by side. Each gets only its own operations, and has its own part of the state.
 /// </summary>
 public sealed class SeveralServicesTests
 {

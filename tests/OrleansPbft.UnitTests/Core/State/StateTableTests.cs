@@ -346,9 +346,7 @@ public sealed class StateTableTests
         }
     }
 
-    /// <summary>
-    /// Nothing that replicas agree on, including their replies, may depend on what is cached (ADR 0053).
-    /// </summary>
+    /// <summary>Nothing that replicas agree on, including their replies, may depend on what is cached.</summary>
     [Fact]
     public void Digests_do_not_depend_on_the_cache_on_restarts_or_on_how_a_service_keeps_its_table()
     {

@@ -5,8 +5,7 @@ using static OrleansPbft.Core.Tests.ViewChangeTests;
 namespace OrleansPbft.Core.Tests;
 
 /// <summary>
-/// A replica pulls the batches that it lacks: re-proposed ones, lost proposals, and those that others voted for (ADR
-/// 0043).
+/// A replica pulls the batches that it lacks: re-proposed ones, lost proposals, and those that others voted for.
 /// </summary>
 public sealed class BatchFetchTests
 {

@@ -5,7 +5,7 @@ namespace OrleansPbft.Node.Tests.EventLoop;
 
 /// <summary>
 /// Tests the queue in which clients' messages wait for verification: which messages are admitted, and in which
-/// order they leave (ADR 0015).
+/// order they leave.
 /// </summary>
 public sealed class ClientInboxQueueTests : IDisposable
 {

@@ -3,8 +3,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Node.Tests.EventLoop;
 
 /// <summary>
-/// The targets of ADR 0081 against hostile keys, at a model of a replica that serves its clients in turns. All times are
-/// in milliseconds.
+/// The targets in docs/guides/sizing.md#several-clients against hostile keys, at a model of a replica that serves its
+/// clients in turns. All times are in milliseconds.
 /// </summary>
 public sealed class ClientShareProperties
 {

@@ -3,7 +3,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>The flows of one replica, on a manual clock (ADR 0081). Clients from 10 on are of one organisation.</summary>
+/// <summary>The flows of one replica, on a manual clock. Clients from 10 on are of one organisation.</summary>
 public sealed class ClientShareTests
 {
     private static readonly TimeSpan Millisecond = TimeSpan.FromMilliseconds(1);

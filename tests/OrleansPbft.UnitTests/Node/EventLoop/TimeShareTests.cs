@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Node.Tests.EventLoop;
 
-/// <summary>Each peer and each client gets a share of the loop's time, whatever its messages cost (ADR 0019).</summary>
+/// <summary>Each peer and each client gets a share of the loop's time, whatever its messages cost.</summary>
 /// <remarks>The clock is manual. Costly work is work during which the test moves the clock.</remarks>
 public sealed class TimeShareTests
 {

@@ -6,7 +6,7 @@ using static OrleansPbft.Services.Tests.Organisations.FederationUnderTest;
 
 namespace OrleansPbft.Services.Tests.Organisations;
 
-/// <summary>One organisation cannot use up the room of the others (ADR 0087). Member d attacks, and member a is honest.</summary>
+/// <summary>One organisation cannot use up the room of the others. Member d attacks, and member a is honest.</summary>
 public sealed class MemberQuotaTests
 {
     private const string Ada = "ada@north";

@@ -6,7 +6,7 @@ namespace OrleansPbft.Simulator.Tests;
 
 /// <summary>
 /// Runs real grains with liars, crashes, view changes and epochs. Each run compares the grains with a model, and checks
-/// the promises of ADR 0063.
+/// the promises in docs/internals/endorsement.md#from-draft-to-outcome.
 /// </summary>
 public sealed class GrainSweepTests(ITestOutputHelper output)
 {

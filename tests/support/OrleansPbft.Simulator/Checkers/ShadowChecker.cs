@@ -31,7 +31,7 @@ internal sealed class ShadowChecker(
     /// <summary>
     /// Notes a reply. A reply may be sent before its commit record is flushed, so the replica's disk need only cover
     /// the reply from the replica's next message to a peer. Until then, the journaled votes of a quorum preserve the
-    /// batch (ADR 0054).
+    /// batch.
     /// </summary>
     public void Replied(ReplicaId replica, Reply reply)
     {

@@ -4,7 +4,8 @@ using OrleansPbft.Simulator.Grains;
 namespace OrleansPbft.Simulator.Endorsements;
 
 /// <summary>
-/// Checks the safety promises of ADR 0063: it compares what replicas execute with what correct replicas have computed.
+/// Checks the safety promises in docs/internals/endorsement.md#from-draft-to-outcome: it compares what replicas execute
+/// with what correct replicas have computed.
 /// </summary>
 /// <remarks>A transaction is disputed in a slot if correct replicas differed on it there, or one abandoned it.</remarks>
 internal sealed class OutcomeChecker(EpochChecker epochs, EpochReport report)

@@ -6,7 +6,7 @@ using OrleansPbft.Services;
 
 namespace OrleansPbft.Simulator.Epochs;
 
-/// <summary>Checks the promise of ADR 0055: there is one ledger, it only grows, and a receipt proves what was executed.</summary>
+/// <summary>Checks that there is one ledger, that it only grows, and that a receipt proves what was executed.</summary>
 /// <remarks>It copies each entry from the first replica that has it, forgets nothing, and computes the roots by itself.</remarks>
 internal sealed class LedgerChecker(EpochChecker epochs, EpochReport report)
 {

@@ -121,8 +121,8 @@ internal sealed class ExpectedWork(EpochChecker checker, OutcomeChecker outcomes
     }
 
     /// <summary>
-    /// The exception to the order (ADR 0065): disputed work, and the one-way calls of the same origin that were waiting
-    /// directly behind a disputed call.
+    /// The exception to the order: disputed work, and the one-way calls of the same origin that were waiting directly
+    /// behind a disputed call.
     /// </summary>
     private bool MayBePostponed(List<WorkItem> channel, int index)
     {

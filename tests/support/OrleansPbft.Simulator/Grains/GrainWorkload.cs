@@ -108,8 +108,8 @@ internal sealed class GrainWorkload : IMachine
     }
 
     /// <summary>
-    /// Checks the promise of ADR 0063 about progress: a call of each kind ends and scheduled work runs, while another
-    /// client keeps making calls on which the replicas differ. The network must be timely, but members may lie.
+    /// Checks progress: a call of each kind ends and scheduled work runs, while another client keeps making calls on
+    /// which the replicas differ. The network must be timely, but members may lie.
     /// </summary>
     public void RequireProgress()
     {

@@ -3,8 +3,8 @@ using OrleansPbft.Node;
 namespace OrleansPbft.Simulator.Retries;
 
 /// <summary>
-/// Checks the promise of ADR 0082 from the caller's side. Users pay through a <see cref="HostileCluster"/>, and in the
-/// end their books must match the replicas' state.
+/// Checks from the caller's side that a call id has one outcome. Users pay through a <see cref="HostileCluster"/>, and
+/// in the end their books must match the replicas' state.
 /// </summary>
 internal sealed class RetryRun
 {
