@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/guides/health.md explains how to use them.
+# Alert rules for Prometheus. docs/guides/health.md#prometheus explains how to use them.
 # The comment below the name of each alert becomes its line in docs/reference/diagnosis.md.
 # After a change: promtool test rules deploy/prometheus/alerts.test.yml
 groups:

@@ -1,4 +1,4 @@
-# Scrapes four silos on this machine. docs/guides/health.md says how to start them.
+# Scrapes four silos on this machine. docs/guides/health.md#monitor-a-cluster says how to start one.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

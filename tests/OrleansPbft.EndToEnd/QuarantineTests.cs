@@ -5,7 +5,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.EndToEnd;
 
-/// <summary>A federation whose grains hang or end their processes, under a supervisor (docs/guides/health.md).</summary>
+/// <summary>
+/// A federation whose grains hang or end their processes, under a supervisor
+/// (docs/guides/health.md#deal-with-a-call-that-hangs).
+/// </summary>
 [Trait("Category", "Nightly")]
 [Collection(nameof(MembershipTests))]
 public sealed class QuarantineTests(ITestOutputHelper output) : IDisposable

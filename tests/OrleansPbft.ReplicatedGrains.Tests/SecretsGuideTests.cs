@@ -6,7 +6,7 @@ using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>Runs the code of docs/guides/erasure.md.</summary>
+/// <summary>Runs the code of docs/guides/erasure.md#keep-a-secret-outside and #take-sealed-bids.</summary>
 public sealed class SecretsGuideTests
 {
     private readonly ReplicatedGrainTester _grains = new(typeof(Tender), typeof(Attestation));

@@ -2,7 +2,10 @@ using OrleansPbft.Client;
 
 namespace OrleansPbft.ReplicatedGrains;
 
-/// <summary>The work that a grain has scheduled, or that is held or has failed, as the readers of its state see it (docs/guides/grain-calls.md).</summary>
+/// <summary>
+/// The work that a grain has scheduled, or that is held or has failed, as the readers of its state see it
+/// (docs/guides/grain-calls.md#waiting-work).
+/// </summary>
 /// <remarks>
 /// The right to read a state must not reveal who has called, or with what. So this record omits the caller, the
 /// arguments, and the key of a call's receiver.

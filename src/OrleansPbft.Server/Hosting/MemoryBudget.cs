@@ -6,7 +6,8 @@ using OrleansPbft.Storage;
 namespace OrleansPbft.Server;
 
 /// <summary>
-/// Adds up all memory that clients and peers can make a silo with one replica use (docs/guides/storage.md).
+/// Adds up all memory that clients and peers can make a silo with one replica use
+/// (docs/guides/storage.md#the-memory-budget).
 /// </summary>
 /// <remarks>
 /// Each part enforces its own limit, and this class reads those limits. A new queue, cache or buffer that others can fill

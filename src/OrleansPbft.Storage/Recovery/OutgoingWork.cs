@@ -7,7 +7,8 @@ namespace OrleansPbft.Storage;
 
 /// <summary>
 /// Lists what may have reached external systems before a disaster recovery, although the recovered grains do not know
-/// of it. Grains reach such systems through requests in their outbox (docs/guides/backups.md).
+/// of it. Grains reach such systems through requests in their outbox
+/// (docs/reference/recovery.md#what-may-have-left-the-cluster).
 /// </summary>
 /// <remarks>
 /// The console has neither Orleans nor the grains' classes. So this class reads the rows of the grains as

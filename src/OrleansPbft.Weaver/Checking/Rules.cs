@@ -2,7 +2,7 @@ using Mono.Cecil;
 
 namespace OrleansPbft.Weaver;
 
-/// <summary>The ids and texts of the errors and warnings in docs/guides/determinism.md.</summary>
+/// <summary>The ids and texts of docs/guides/determinism.md#errors-and-warnings.</summary>
 internal static class Rules
 {
     public const string Random = "PBFT002";

@@ -9,8 +9,8 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
 /// <summary>
-/// Tests each case in docs/guides/authorization.md: no caller acts with rights that were not delegated to it.
-/// <see cref="HttpCallerTests"/> has the cases that need a silo.
+/// Tests each case in docs/guides/authorization.md#the-caller-on-each-path: no caller acts with rights that were not
+/// delegated to it. <see cref="HttpCallerTests"/> has the cases that need a silo.
 /// </summary>
 public sealed class CallerTests
 {

@@ -8,9 +8,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
 
-/// <summary>
-/// Erasure does what docs/guides/erasure.md says, and docs/guides/erasure.md lists each copy that remains.
-/// </summary>
+/// <summary>Erasure does what docs/guides/erasure.md says, and that page lists each copy that remains.</summary>
 public sealed class ErasureTests
 {
     private const string Marker = ErasureMarker.Text;

@@ -6,7 +6,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.Owners;
 
-/// <summary>Tests "Owners" in docs/guides/grain-calls.md.</summary>
+/// <summary>Tests the rules of docs/guides/authorization.md#owners.</summary>
 public sealed partial class OwnerTests
 {
     private const string Ada = "ada@north";

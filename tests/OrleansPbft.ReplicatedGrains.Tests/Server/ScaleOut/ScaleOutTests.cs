@@ -12,7 +12,7 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.ReplicatedGrains.Tests.ScaleOut;
 
-/// <summary>Silos without a replica and web servers use the replicas, as docs/guides/clients.md says.</summary>
+/// <summary>Silos without a replica and web servers use the replicas, as docs/guides/clients.md#scale-out says.</summary>
 [Trait("Category", "Long")]
 public sealed class ScaleOutTests : IDisposable
 {

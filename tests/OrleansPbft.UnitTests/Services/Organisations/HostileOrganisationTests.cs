@@ -6,7 +6,10 @@ using OrleansPbft.Tests;
 
 namespace OrleansPbft.Services.Tests.Organisations;
 
-/// <summary>No organisation can act for another, and each kind of key can do only what docs/guides/domains.md says.</summary>
+/// <summary>
+/// No organisation can act for another, and each kind of key can do only what
+/// docs/guides/domains.md#what-each-key-can-do-alone says.
+/// </summary>
 public sealed class HostileOrganisationTests
 {
     private const int Seeds = 6;
