@@ -34,14 +34,6 @@ public sealed class Deed : ReplicatedGrain, IDeed
     }
 }
 
-public interface ILoan : IReplicatedGrain, IGrainWithStringKey;
-
-public interface IVault : IReplicatedGrain, IGrainWithStringKey
-{
-    [Authorize(Roles = "teller"), AllowGrains(typeof(ILoan))] // a loan's reminder may call too
-    Task Withdraw(long cents);
-}
-
 public interface IAccount : IReplicatedGrain, IGrainWithStringKey;
 
 [AllowRead(GrainData.Keys)] // every client

@@ -19,13 +19,6 @@ public static class Examples
         var balance = await client.GetGrain<IAccount>("alice").Deposit(100);
     }
 
-    public static async Task UseStore(PbftClient client)
-    {
-        var store = new KeyValueClient(client);
-        await store.PutAsync("greeting", "hello"u8.ToArray());
-        var answer = await store.GetAsync("greeting"); // answer.Result has Status, Version and Value
-    }
-
     public static void Configure(WebApplicationBuilder builder)
     {
         builder.Services.AddPbftClient().Configure<PbftClientOptions>(builder.Configuration.GetSection("Pbft:Client"));

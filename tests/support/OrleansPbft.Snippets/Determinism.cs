@@ -1,5 +1,4 @@
 // The code of docs/guides/determinism.md.
-using System.Text.RegularExpressions;
 using OrleansPbft;
 
 [assembly: TrustedAssembly("FluentValidation")]
@@ -18,17 +17,6 @@ public sealed class TicketOffice : ReplicatedGrain, ITicketOffice
     public Task<Ticket> Issue() => Task.FromResult(new Ticket(Guid.NewGuid(), DateTime.UtcNow.AddDays(1)));
 }
 
-public static partial class Currencies
-{
-    private static readonly IReadOnlyList<string> Known = ["EUR", "GBP", "USD"];
-
-    public static bool IsPrice(string text) =>
-        Price().Match(text) is { Success: true } match && Known.Contains(match.Groups[1].Value);
-
-    [GeneratedRegex("^[0-9]+ ([A-Z]{3})$")]
-    private static partial Regex Price();
-}
-
 public interface ILabel : IReplicatedGrain, IGrainWithStringKey
 {
     Task<string> Format(string text);
@@ -36,7 +24,7 @@ public interface ILabel : IReplicatedGrain, IGrainWithStringKey
 
 public sealed class Label : ReplicatedGrain, ILabel
 {
-    public Task<string> Format(string text) => Task.FromResult(Currencies.IsPrice(text) ? text : Composed(text));
+    public Task<string> Format(string text) => Task.FromResult(Composed(text));
 
     [Trusted] // all members run the same version of ICU, and the text is short
     private static string Composed(string name) => name.Length <= 100 ? name.Normalize() : name;

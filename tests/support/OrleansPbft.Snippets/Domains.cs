@@ -20,12 +20,3 @@ public sealed class Payment : ReplicatedGrain, IPayment
         return Task.FromResult(_approvers.Count >= 2);
     }
 }
-
-public static class Examples
-{
-    public static async Task Enroll(PbftClient authority)
-    {
-        KeyConsent consent = KeyConsent.Create(KeyFile.LoadOrCreate("ada.pem"), "ada@bank"); // Ada
-        await authority.EnrollClientAsync(consent, "ada@bank", ["teller"]); // her bank
-    }
-}

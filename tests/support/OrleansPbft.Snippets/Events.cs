@@ -39,9 +39,4 @@ public static class Usage
             lastPosition = change.Position;
         }
     }
-
-    public static async Task GetPosition(IPbftClient client)
-    {
-        var position = await client.GetLatestEventPositionAsync<IAuction>(key: "vase");
-    }
 }

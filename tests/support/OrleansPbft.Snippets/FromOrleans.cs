@@ -1,16 +1,9 @@
 // The code of docs/guides/from-orleans.md.
-using Microsoft.Extensions.Hosting;
 using Orleans.Concurrency;
 using OrleansPbft;
 
 namespace Snippets.FromOrleans.Before
 {
-    public interface IStock : IGrainWithStringKey
-    {
-        Task<int> Add(int count);
-        Task<int> Count();
-    }
-
     [GenerateSerializer]
     public sealed class StockState
     {
@@ -19,19 +12,6 @@ namespace Snippets.FromOrleans.Before
 
         [Id(1)]
         public DateTime Changed { get; set; }
-    }
-
-    public sealed class Stock([PersistentState("stock")] IPersistentState<StockState> stock) : Grain, IStock
-    {
-        public async Task<int> Add(int count)
-        {
-            stock.State.Count += count;
-            stock.State.Changed = DateTime.Now;
-            await stock.WriteStateAsync();
-            return stock.State.Count;
-        }
-
-        public Task<int> Count() => Task.FromResult(stock.State.Count);
     }
 }
 
@@ -58,13 +38,5 @@ namespace Snippets.FromOrleans.After
         }
 
         public Task<int> Count() => Task.FromResult(stock.State.Count);
-    }
-
-    public static class Usage
-    {
-        public static void Configure(HostApplicationBuilder builder)
-        {
-            builder.Services.AddPbftSerializer();
-        }
     }
 }

@@ -41,14 +41,4 @@ public static class Usage
         );
         var free = await client.GetGrain<IConcert>("friday").Book(2);
     }
-
-    public static async Task CallThroughOrleans(IGrainFactory grainFactory)
-    {
-        var free = await grainFactory.GetGrain<IConcert>("friday").FreeSeats();
-    }
-
-    public static async Task CallAgain(IPbftClient client)
-    {
-        var free = await client.GetGrain<IConcert>("friday").WithCallId("order-4711").Book(2);
-    }
 }

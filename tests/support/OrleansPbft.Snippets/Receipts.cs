@@ -16,8 +16,6 @@ public static class Examples
         await call.GetGrain<IAccount>("alice").Deposit(100);
         var receipt = await call.GetReceiptAsync(); // also after the call has thrown
         await File.WriteAllTextAsync("deposit.tlog-proof", receipt.ToString());
-
-        var later = await client.GetReceiptAsync(call.LedgerIndex!.Value);
     }
 
     public static async Task Verify(string text)

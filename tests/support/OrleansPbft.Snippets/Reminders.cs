@@ -1,5 +1,4 @@
 // The code of docs/guides/events.md.
-using Orleans.Concurrency;
 using OrleansPbft;
 
 namespace Snippets.Reminders;
@@ -25,32 +24,5 @@ public sealed class Seat : ReplicatedGrain, ISeat, IRemindable
     {
         _guest = null;
         return Task.CompletedTask;
-    }
-}
-
-public interface IInbox : IReplicatedGrain, IGrainWithStringKey
-{
-    [OneWay, GrainsOnly]
-    Task Deliver(string message);
-}
-
-public interface INewsletter : IReplicatedGrain, IGrainWithStringKey
-{
-    Task Cancel();
-    Task Announce(List<string> readers, string message);
-}
-
-public sealed class Newsletter : ReplicatedGrain, INewsletter
-{
-    public async Task Cancel()
-    {
-        if (await GetReminder("release") is { } reminder)
-            await UnregisterReminder(reminder);
-    }
-
-    public async Task Announce(List<string> readers, string message)
-    {
-        foreach (var reader in readers)
-            await GrainFactory.GetGrain<IInbox>(reader).Deliver(message);
     }
 }

@@ -27,25 +27,10 @@ public static class Examples
         await ada.GetGrain<IAccount>("ada@bank").Withdraw(100);
     }
 
-    public static async Task NameRelay(PbftClient authority, KeyConsent serverConsent)
-    {
-        await authority.EnrollClientAsync(serverConsent, "relay@bank", []);
-    }
-
-    public static void MapRelay(WebApplication app)
-    {
-        app.MapPbftRelay("/relay");
-    }
-
     public static void MapRelayWithCors(WebApplication app)
     {
         app.MapPbftRelay("/relay")
             .RequireCors(cors => cors.WithOrigins("https://app.example").AllowAnyHeader().AllowAnyMethod());
-    }
-
-    public static async Task Enroll(PbftClient authority, KeyConsent consent)
-    {
-        await authority.EnrollSigningUserAsync(consent, "ada@bank", []);
     }
 
     public static async Task Check(SigningClient ada)

@@ -44,21 +44,6 @@ public sealed class Account : ReplicatedGrain, IAccount
     }
 }
 
-public static class Usage
-{
-    public static async Task HandleFailure(IPbftClient client)
-    {
-        try
-        {
-            await client.GetGrain<IAccount>("alice").Transfer("nobody", 30);
-        }
-        catch (InvalidOperationException refusal)
-        {
-            Console.WriteLine(refusal.Message); // There is no account nobody.
-        }
-    }
-}
-
 public interface IPlayer : IReplicatedGrain, IGrainWithStringKey
 {
     Task Bet(long cents);
@@ -83,28 +68,4 @@ public sealed class Player : ReplicatedGrain, IPlayer, IRemindable
         _stake = 0;
         return Task.CompletedTask;
     }
-}
-
-public interface ICard : IReplicatedGrain, IGrainWithStringKey
-{
-    Task Guess(int pin);
-    Task<bool> WasRight();
-}
-
-public sealed class Card : ReplicatedGrain, ICard
-{
-    [Id(0)]
-    private readonly int _pin = 1234;
-    private int _attempts;
-    private int _guess;
-
-    public Task Guess(int pin)
-    {
-        if (_attempts == 3)
-            throw new InvalidOperationException("The card is locked.");
-        (_attempts, _guess) = (_attempts + 1, pin);
-        return Task.CompletedTask;
-    }
-
-    public Task<bool> WasRight() => Task.FromResult(_attempts > 0 && _guess == _pin);
 }
