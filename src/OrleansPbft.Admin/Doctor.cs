@@ -143,6 +143,7 @@ internal static class Doctor
             .. CallFindings.Of(status),
             .. BacklogFindings.Of(status),
             .. ThrottleFindings.Of(status),
+            .. BatchFindings.Of(status),
             .. FormatFindings.Of(status),
         ];
     }

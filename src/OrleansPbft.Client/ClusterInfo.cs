@@ -43,6 +43,7 @@ public sealed class ClusterInfo
             MaxResultBytes = options.MaxResultBytes,
             MaxSessionReplyBytes = options.MaxSessionReplyBytes,
             MaxOperationsPerRequest = options.MaxOperationsPerRequest,
+            MaxBatchSize = options.MaxBatchSize,
             MaxBatchBytes = Math.Max(options.MaxBatchBytes, options.MaxRequestBytes),
         };
     }

@@ -133,6 +133,9 @@ internal enum ProtocolEventKind : byte
 
     /// <summary>A call of slot n has failed, because too few replicas could finish it. The detail names the call.</summary>
     NotFinished,
+
+    /// <summary>This replica, as the primary, has ended the batch of slot n at a <see cref="ProtocolEvent.Limit"/>.</summary>
+    BatchFull,
 }
 
 /// <summary>Why a replica suspects a view.</summary>
@@ -258,6 +261,8 @@ internal readonly record struct ProtocolEvent(
     public long FetchedChunks => ValueIf(Kind is StateRepaired);
 
     public long Reproposals => ValueIf(Kind is ViewEntered);
+
+    public BatchLimit Limit => (BatchLimit)ValueIf(Kind is BatchFull);
 
     public IgnoreReason IgnoreReason => (IgnoreReason)ValueIf(Kind is Ignored);
 

@@ -259,6 +259,15 @@ internal sealed record ProtocolOptions
     /// </summary>
     internal TimeSpan CheckpointRequestPause => 2 * RequestTimeout;
 
+    /// <summary>The time in which each replica of a busy cluster has one term.</summary>
+    internal TimeSpan Rotation => Cluster.Replicas * PrimaryTerm;
+
+    /// <summary>The <see cref="MaxBatchBytes"/> that the manual and the doctor advise for distant members.</summary>
+    internal const int DistantBatchBytes = 8 << 20;
+
+    /// <summary>The <see cref="MaxBatchSize"/> that goes with <see cref="DistantBatchBytes"/>.</summary>
+    internal const int DistantBatchSize = 5120;
+
     internal long MaxStateBytes => (long)MaxStateMiB << 20;
 
     /// <summary>The most bytes of the requests in a batch with grain calls. A single request always fits.</summary>
@@ -266,6 +275,9 @@ internal sealed record ProtocolOptions
 
     /// <summary>The most calls that are tried in one batch, and so the most digests in an endorsement.</summary>
     internal int MaxDraftCalls => Math.Max(MaxOperationsPerRequest, MaxBatchSize);
+
+    /// <summary>The steps after which a trial skips a client's further calls. They grow with the calls of a draft.</summary>
+    internal long MaxClientSteps => (long)MaxClientWork * Math.Max(MaxDraftCalls, 1024) / 1024;
 
     /// <summary>The most bytes of one <see cref="CallOutcome"/>. The largest result always fits.</summary>
     internal int MaxOutcomeBytes => Math.Max(MaxBatchBytes / 4 * 3, 2 * MaxResultBytes);

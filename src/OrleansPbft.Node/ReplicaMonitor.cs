@@ -29,6 +29,7 @@ internal sealed class ReplicaMonitor(
     private readonly RejectCounter _rejects = new();
     private readonly RecentCallProblems _callProblems = new();
     private readonly HealthTracker _health = new(context.Replica, context.Options, context.Clock);
+    private readonly BatchFill _batches = new(context.Options);
     private readonly PeerProgress _peers = new(context.Options.Cluster.Replicas);
     private readonly LongestIteration _longestIteration = new(context.Replica, resources.Log);
     private readonly long[] _ignored = new long[IgnoreNames.Length];
@@ -108,6 +109,7 @@ internal sealed class ReplicaMonitor(
             UnmigratedGrains = _backlog?.UnmigratedGrains is > 0 and var unmigrated ? unmigrated : null,
             CallProblems = Array.ConvertAll(CallProblems, static problem => problem with { Cause = null }),
             Quarantines = resources.ListQuarantines(),
+            FullBatchVoteSeconds = _batches.FindVoteSeconds(context.Clock.Now),
             Throttles = loop.Shares.Clients.Describe(),
         };
 
@@ -295,6 +297,7 @@ internal sealed class ReplicaMonitor(
 
     private void OnReported(in ProtocolEvent what, Instant now)
     {
+        _batches.OnReported(what, now);
         if (what.Kind == ProtocolEventKind.Ignored)
             _ignored[(int)what.IgnoreReason]++;
         else if (what.Kind == ProtocolEventKind.RefusedBusy)

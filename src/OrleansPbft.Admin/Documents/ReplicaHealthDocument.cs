@@ -103,6 +103,12 @@ public sealed record ReplicaHealthDocument
     public long? UnmigratedGrains { get; init; }
 
     /// <summary>
+    /// The shortest time in seconds from a proposal to a quorum of votes, if at least half of this replica's last batches
+    /// were full and the options for distant members would enlarge them. Otherwise null, as also after a minute.
+    /// </summary>
+    public double? FullBatchVoteSeconds { get; init; }
+
+    /// <summary>
     /// The newest problem of each <see cref="CallProblemDocument.Kind"/> in the last hour. A restart or a new epoch
     /// empties the list. Only members of the cluster can see the names of the calls.
     /// </summary>

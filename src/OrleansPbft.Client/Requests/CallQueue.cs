@@ -25,8 +25,12 @@ internal sealed class CallQueue<TCall>(
     /// <summary>How many times a pause then yields the processor, while it <see cref="HasStragglers"/>.</summary>
     private const int MaxStragglerYields = 32;
 
+    private const int RequestsPerDraft = 4;
+    private const int MinCallsForDraft = 64;
+
     private readonly RoundRobin<int, QueuedCall> _calls = new();
     private int _maxShared = context().Protocol.MaxOperationsPerRequest; // how many calls the next request may have
+    private bool _wasCut; // the replicas have not executed all calls of the last shared request
     private int _answered; // the calls whose callers this pause waits for
     private int _returned; // the calls that were added during this pause
 
@@ -36,6 +40,9 @@ internal sealed class CallQueue<TCall>(
     /// True if the queued calls fill more than half of a request, so that waiting for more calls gains little.
     /// </summary>
     public bool IsNearlyFull => 2 * Count > _maxShared;
+
+    /// <summary>True if the queued calls fill a whole request.</summary>
+    public bool IsFull => Count > 0 && Count >= Math.Min(_maxShared, MaxCallsBeside(_calls.Next.Item));
 
     /// <summary>True if the first call could share its request with calls that are still to come.</summary>
     public bool IsFirstShared => Count > 0 && MayShare(_calls.Next.Item);
@@ -152,14 +159,14 @@ internal sealed class CallQueue<TCall>(
     private TCall[] Gather(TCall first, Instant now)
     {
         List<TCall> gathered = [];
-        var bytes = 0L;
+        var (bytes, most) = (0L, Math.Min(_maxShared, MaxCallsBeside(first)));
         foreach (var call in _calls.InTurns(user => slowUsers.PausedUntil(user, now) is null))
         {
             if (!MayJoin(call, first))
                 continue;
             bytes += call.Operations[0].Length;
             var fits =
-                gathered.Count < _maxShared
+                gathered.Count < most
                 && context().RequestBytes(gathered.Count + 1, bytes) <= context().Protocol.MaxRequestBytes;
             if (call != first && !fits)
                 break;
@@ -167,6 +174,16 @@ internal sealed class CallQueue<TCall>(
         }
 
         return [.. gathered];
+    }
+
+    /// <summary>A draft takes only whole requests. So large requests of grain calls would leave much of it empty.</summary>
+    private int MaxCallsBeside(QueuedCall first)
+    {
+        var services = context().Info.Services;
+        return
+            !isRead && services[ServiceAddress.Find(first.Operations[0].Span, services.Count) ?? 0] == GrainCall.Service
+            ? Math.Max(MinCallsForDraft, context().Protocol.MaxDraftCalls / RequestsPerDraft)
+            : int.MaxValue;
     }
 
     /// <summary>
@@ -184,7 +201,14 @@ internal sealed class CallQueue<TCall>(
         }
 
         HasLargeResults = 2 * bytes >= limits.MaxResultBytes;
-        var limit = fitted < calls ? fitted : Math.Min(2 * _maxShared, (long)fitted * limits.MaxResultBytes / bytes);
+        // A full batch cuts its last request at any call. So only a second cut in a row says that requests are too large.
+        var isCut = fitted < calls;
+        var runnable =
+            !isCut ? 2 * _maxShared
+            : _wasCut ? Math.Max(fitted, calls / 2)
+            : _maxShared;
+        var limit = Math.Min(runnable, Math.Max(isCut ? fitted : 0, (long)fitted * limits.MaxResultBytes / bytes));
+        _wasCut = isCut;
         _maxShared = (int)Math.Clamp(limit, 1, limits.MaxOperationsPerRequest);
     }
 

@@ -294,7 +294,8 @@ internal sealed class RequestDispatcher : IReplyHandler, IAsyncDisposable
     {
         if (!session.HasRoom(MaxWindow) || now.Since(session.Began.Oldest) >= 2 * _latency)
             return false;
-        var due = session.Began.Newest.Plus(TimeSpans.Max(MinInterval, _latency * 1.5 / MaxWindow));
+        var interval = _queue.IsFull ? MinInterval : TimeSpans.Max(MinInterval, _latency * 1.5 / MaxWindow);
+        var due = session.Began.Newest.Plus(interval);
         if (due > now)
             _pacer.FireBy(due, now);
         return due <= now;

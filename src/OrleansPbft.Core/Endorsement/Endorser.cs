@@ -107,6 +107,8 @@ internal sealed class Endorser(ReplicaContext context, ReplicatedState state, Se
         LastTrial = trial.Endorse(Self);
         if (trial.Problem is { } problem && LastTrial.Calls.Length < state.Endorsed.CountTried(trial.Draft))
             ReportCall(ProtocolEventKind.CallAbandoned, LastTrial, LastTrial.Calls.Length, problem);
+        if (IsPrimary && trial.Limit != BatchLimit.None)
+            Emit(Effect.Report(ProtocolEventKind.BatchFull, Replica.View, trial.Sequence, amount: (long)trial.Limit));
         Report(ProtocolEventKind.Endorsed, trial.Sequence, trial.Draft.Digest);
         if (_drafts is [var draft, ..] && LastTrial.IsOf(draft.Sequence, draft.Batch.Digest))
             Emit(Effect.Send(draft.Sender, LastTrial.Endorsement));

@@ -43,6 +43,9 @@ internal sealed class Trial : ServiceJob
     /// <inheritdoc cref="Endorsement.Base"/>
     public Digest Base { get; }
 
+    /// <summary>The limit at which the trial has last skipped a call.</summary>
+    public BatchLimit Limit { get; private set; }
+
     /// <summary>Gives the seed of the call at a position. By default it follows from the draft's digest.</summary>
     public Func<int, ulong> SeedAt { get; set; }
 
@@ -81,7 +84,7 @@ internal sealed class Trial : ServiceJob
             var call = Sandbox.Run(request.Operations[i], first.At(i) with { Seed = SeedAt(_finished) }, monitor);
             Invariant.Require(call.Outcome.Length <= Sandbox.Options.MaxOutcomeBytes, "an outcome is within its limit");
             Sandbox.Results.Add(call.Result.Status, call.Result.Data.Span);
-            _workByClient[client] = _workByClient.GetValueOrDefault(client) + call.Work;
+            _workByClient[client] = _workByClient.GetValueOrDefault(client) + StepsOf(call);
             _isOverdue = monitor?.IsOverdue == true;
 
             // An idle poll has no writes. It needs an outcome only if its request would otherwise be deferred.
@@ -92,14 +95,21 @@ internal sealed class Trial : ServiceJob
         }
     }
 
+    /// <summary>However large a batch may be, one very long call ends its client's turn.</summary>
+    private long StepsOf(TriedCall call) =>
+        call.Work >= Sandbox.Options.MaxClientWork ? Sandbox.Options.MaxClientSteps : call.Work;
+
     private bool MayBegin(ClientId client)
     {
         var limits = Sandbox.Options;
-        return !_isOverdue
-            && !Sandbox.Results.IsFull
-            && _outcomeBytes + limits.MaxOutcomeBytes <= limits.MaxBatchOutcomeBytes
-            && Sandbox.WrittenWeight < limits.MaxTrialWeight
-            && _workByClient.GetValueOrDefault(client) < limits.MaxClientWork;
+        var limit =
+            _isOverdue ? BatchLimit.Time
+            : _outcomeBytes + limits.MaxOutcomeBytes > limits.MaxBatchOutcomeBytes ? BatchLimit.Outcomes
+            : Sandbox.WrittenWeight >= limits.MaxTrialWeight ? BatchLimit.Memory
+            : _workByClient.GetValueOrDefault(client) >= limits.MaxClientSteps ? BatchLimit.Steps
+            : BatchLimit.None;
+        Limit = limit == BatchLimit.None ? Limit : limit;
+        return limit == BatchLimit.None && !Sandbox.Results.IsFull;
     }
 
     private void Append(TriedCall call)

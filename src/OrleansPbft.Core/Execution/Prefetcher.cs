@@ -15,7 +15,7 @@ namespace OrleansPbft.Core;
 /// </remarks>
 internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) : ReplicaComponent(context)
 {
-    /// <summary>How many operations of a batch a job looks at.</summary>
+    /// <summary>How many operations of a batch a job looks at, unless a draft may have more.</summary>
     public const int MaxOperations = 2048;
 
     /// <summary>How many batches ahead of execution rows are loaded, and how many jobs run at once.</summary>
@@ -57,6 +57,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
 
     private static PrefetchResult Load(
         Batch batch,
+        int maxOperations,
         IReadOnlyList<IReplicatedService> services,
         ImmutableArray<RowCache> caches,
         StateSnapshot checkpoint,
@@ -70,7 +71,7 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
                     static request => request.Operations,
                     static (request, bytes) => (request.Id.Client, Bytes: bytes)
                 )
-                .Take(MaxOperations)
+                .Take(maxOperations)
                 .GroupBy(operation =>
                     services.Count == 1 ? 0 : ServiceAddress.Find(operation.Bytes.Span, services.Count)
                 );
@@ -154,7 +155,8 @@ internal sealed class Prefetcher(ReplicaContext context, ReplicatedState state) 
         var checkpoint = state.Checkpoint;
         var caches = state.Caches;
         var services = state.Services;
-        return Context.StartJob(checkpoint, rows => Load(batch, services, caches, checkpoint, rows));
+        var operations = Math.Max(MaxOperations, Options.MaxDraftCalls);
+        return Context.StartJob(checkpoint, rows => Load(batch, operations, services, caches, checkpoint, rows));
     }
 }
 

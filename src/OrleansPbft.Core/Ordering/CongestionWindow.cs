@@ -6,7 +6,7 @@ namespace OrleansPbft.Core;
 /// so too many bytes in flight would make the backups suspect it.
 /// </summary>
 /// <remarks>
-/// A batch is in flight from its proposal to its execution. The limit on the bytes in flight begins low in each view.
+/// A batch is in flight from its proposal to its execution. The limit on the bytes in flight begins low.
 /// It grows while batches are executed quickly, and shrinks when a batch is slow. The network's base latency alone does
 /// not lower the limit.
 /// </remarks>
@@ -41,6 +41,13 @@ internal sealed class CongestionWindow(ProtocolOptions options)
     /// How many bytes of request envelopes fill the next batch. It is 0 while nothing more may be proposed.
     /// </summary>
     public int Room => _bytesInFlight < _limit ? (int)Math.Min(_limit / BatchesPerLimit, options.MaxBatchBytes) : 0;
+
+    /// <summary>
+    /// Returns the window for this replica's next term, after one that has ended as planned. It keeps a recent limit,
+    /// because at a distance a term has too few batches to reach a high one.
+    /// </summary>
+    public CongestionWindow Resume(Instant now) =>
+        now.Since(_last.ExecutedAt) < 2 * options.Rotation ? new(options) { _limit = _limit } : new(options);
 
     /// <summary>Notes that a batch was proposed. Hand the result to <see cref="Finish"/> when it is executed.</summary>
     public Mark Add(int bytes, Instant now)

@@ -22,6 +22,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private readonly PipelineLoad _load = new(period: options.RequestTimeout / 20);
     private readonly SessionCounter _sessions = new(period: options.RequestTimeout / 20, options.MaxBatchSize);
     private CongestionWindow _window = new(options);
+    private CongestionWindow? _lastWindow; // of this replica's last term, if that has ended as planned
     private DraftOrder _draftOrder = new();
     private EndorsedServices _services;
     private Batch? _draft; // the batch for _next while replicas try its calls; nothing else is proposed meanwhile
@@ -121,7 +122,9 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
             Propose(Encode([]), output);
         while (IsTimeToPropose(output))
         {
-            var requests = TakeBatch();
+            var requests = TakeBatch(out var limit);
+            if (limit != BatchLimit.None)
+                output.Add(Effect.Report(ProtocolEventKind.BatchFull, _view, _next, amount: (long)limit));
             if (_services.Index is not null && requests.Any(_services.Includes))
                 SendDraft(requests, output);
             else
@@ -169,11 +172,13 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
                 _lastProposed = _lastEndorsed = SequenceNumber.Zero;
             _view = update.View;
             _viewBeganAt = _now;
+            if (_leads)
+                _lastWindow = _isResigning ? _window : null;
             _leads = update.IsPrimary;
             _queue.Clear();
             _known.Clear();
             _outstanding.Clear();
-            _window = new(_options);
+            _window = _lastWindow?.Resume(_now) ?? new(_options);
             (_draft, _draftOrder) = (null, new());
             // A slow call ends its term, so the batch before this view is often such a one.
             _lastSlow = update.Services.Index is null ? SequenceNumber.Zero : new(Math.Max(0, _next.Value - 1));
@@ -217,6 +222,7 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     {
         var before = _outstanding.Count;
         Stack<Request>? toRequeue = null;
+        List<(ClientId Client, int Executed)>? toLimit = null;
         while (_outstanding.TryPeek(out var outstanding) && outstanding.Proposal.Sequence <= _lastExecuted)
         {
             _outstanding.Dequeue();
@@ -230,6 +236,10 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
                 if (deferred?.Contains(request.Id) == true)
                     (toRequeue ??= []).Push(request);
             }
+
+            // No client is to blame if the changes since the last checkpoint have reached their limit.
+            if (deferred is not null && outstanding.Proposal.Sequence > _defersUntil)
+                (toLimit ??= []).AddRange(CountExecuted(outstanding.Proposal.Batch, deferred));
         }
 
         while (toRequeue is not null && toRequeue.TryPop(out var request))
@@ -238,11 +248,22 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
                 _queue.Requeue(request, _now);
         }
 
+        toLimit?.ForEach(limited => _queue.Limit(limited.Client, limited.Executed));
         if (_outstanding.Count == before)
             return;
         _queue.ComputeShares(_now, areShared: _load.IsBusy);
         _queue.Expect();
     }
+
+    /// <summary>Counts the executed requests of each client of which a batch has deferred any.</summary>
+    private static IEnumerable<(ClientId Client, int Executed)> CountExecuted(
+        Batch batch,
+        IReadOnlySet<RequestId> deferred
+    ) =>
+        from request in batch.Requests
+        group deferred.Contains(request.Id) by request.Id.Client into ofClient
+        where ofClient.Contains(true)
+        select (ofClient.Key, ofClient.Count(static isDeferred => !isDeferred));
 
     /// <summary>
     /// Decides whether to propose now (docs/internals/requests.md#adaptive-batching): when a batch is full, when
@@ -389,21 +410,26 @@ internal sealed class Leader(ReplicaId self, ProtocolOptions options)
     private Batch Encode(ImmutableArray<Request> requests) =>
         BatchEncoding.Encode(new(Math.Clamp(_now.Microseconds + _wallOffset, 0, WireLimits.MaxTimestamp)), requests);
 
-    private ImmutableArray<Request> TakeBatch()
+    private ImmutableArray<Request> TakeBatch(out BatchLimit limit)
     {
         var requests = ImmutableArray.CreateBuilder<Request>(Math.Min(_options.MaxBatchSize, _queue.Count));
         var (bytes, room) = (BatchEncoding.HeaderBytes, _window.Room);
         var (envelopeBytes, calls) = (0, 0);
-        while (requests.Count < _options.MaxBatchSize && room > 0 && _queue.Peek() is { } request)
+        for (limit = BatchLimit.None; _queue.Peek() is { } request; requests.Add(_queue.Take()))
         {
             bytes += RequestQueue.BytesOf(request);
-            envelopeBytes += request.Envelope.Length;
             calls += _services.Includes(request) ? request.Operations.Length : 0;
-            var isDraftFull = calls > _options.MaxDraftCalls || (calls > 0 && envelopeBytes > _options.MaxDraftBytes);
-            if ((bytes > _options.MaxBatchBytes || isDraftFull) && requests.Count > 0)
+            var hasRoom = envelopeBytes < room;
+            envelopeBytes += request.Envelope.Length;
+            limit =
+                requests.Count == 0 ? BatchLimit.None
+                : requests.Count == _options.MaxBatchSize || calls > _options.MaxDraftCalls ? BatchLimit.Count
+                : bytes > _options.MaxBatchBytes || (calls > 0 && envelopeBytes > _options.MaxDraftBytes)
+                    ? BatchLimit.Bytes
+                : hasRoom ? BatchLimit.None
+                : BatchLimit.Window;
+            if (limit != BatchLimit.None)
                 break;
-            requests.Add(_queue.Take());
-            room -= request.Envelope.Length;
         }
 
         return requests.DrainToImmutable();

@@ -199,14 +199,21 @@ internal sealed class RequestQueue
     /// committed, but the replicas skipped the request because a limit on execution cost or memory was reached. It must
     /// then be proposed again.
     /// </summary>
+    public void Requeue(Request request, Instant now) => Add(request, now, goesFirst: true);
+
+    /// <summary>
+    /// Limits a client after a deferral, or its costly requests would fill each batch, only to be deferred again. The
+    /// limit grows by one for each finished request.
+    /// </summary>
+    /// <param name="executed">How many of the client's requests the batch has executed.</param>
     /// <remarks>
-    /// The client's limit drops to one request in flight, and grows by one for each finished request. Otherwise the
-    /// client's costly requests would fill each batch, only to be deferred again.
+    /// If several ran, the batch was merely full. The client may then fill the next batch twice over, beside the
+    /// requests that are in flight. With only one request, most batches of a distant cluster would be nearly empty.
     /// </remarks>
-    public void Requeue(Request request, Instant now)
+    public void Limit(ClientId client, int executed)
     {
-        Add(request, now, goesFirst: true);
-        _byClient[request.Id.Client].MaxInFlight = 1;
+        var queue = _byClient[client];
+        queue.MaxInFlight = executed > 1 ? queue.InFlight + (2 * executed) : 1;
     }
 
     /// <summary>
@@ -343,8 +350,7 @@ internal sealed class RequestQueue
         public int InFlight { get; set; }
 
         /// <summary>
-        /// The client's own limit of requests in flight, which <see cref="Requeue"/> and <see cref="Pause"/> lower to
-        /// 1.
+        /// The client's own limit of requests in flight, which <see cref="Limit"/> and <see cref="Pause"/> lower.
         /// </summary>
         public int MaxInFlight { get; set; } = int.MaxValue;
 

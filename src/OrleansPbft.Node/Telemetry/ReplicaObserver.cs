@@ -223,6 +223,9 @@ internal sealed class ReplicaObserver : ILoopObserver
                 if (what.Kind == ProtocolEventKind.Executed)
                     OnBatchExecuted(what, now);
                 return;
+            case ProtocolEventKind.BatchFull:
+                _metrics.OnBatchFull(_id.Index, what.Limit);
+                return;
             case ProtocolEventKind.Ignored:
                 _metrics.OnIgnored(_id.Index, what.IgnoreReason);
                 return;

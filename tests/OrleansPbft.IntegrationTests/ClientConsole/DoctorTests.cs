@@ -532,6 +532,12 @@ public sealed class DoctorTests
     }
 
     [Theory]
+    [InlineData(0.081, "at least 81 ms")]
+    [InlineData(0.005, null)]
+    public void Larger_batches_are_advised_only_if_votes_are_slow(double seconds, string? cause) =>
+        AssertWarning(ExamineHealth(health => health with { FullBatchVoteSeconds = seconds }), "batches-full", cause);
+
+    [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Determinism_is_advised_only_for_a_call_that_the_replicas_have_finished(bool isFinished)

@@ -318,6 +318,37 @@ public sealed class RequestSharingTests : IAsyncDisposable
         Assert.Equal(("op 299", most - 103), (ClientUnderTest.Text(outcomes[299]), outcomes[3].Result.Data.Length));
     }
 
+    /// <summary>A full batch cuts its last request anywhere, which says nothing about the cost of the calls.</summary>
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(int.MaxValue, true)]
+    public async Task Requests_shrink_only_if_the_replicas_cut_them_repeatedly(int cuts, bool shrinks)
+    {
+        const int Executed = 2;
+        var blocking = await FourUnansweredAsync();
+        var calls = Enumerable.Range(0, 300).Select(i => Submit($"op {i}")).ToArray();
+        var sizes = new System.Collections.Concurrent.ConcurrentDictionary<long, int>();
+        _test.Transport.Answer = sent =>
+        {
+            sizes[sent.Request.Number] = sent.Operations.Length;
+            var (isCut, done) = (sent.Request.Number - sizes.Keys.Min() < cuts, 0);
+            var results = Execute(sent, _ => done++, mayRun: () => !isCut || done < Executed);
+            return Enumerable
+                .Range(0, 2)
+                .Select(i => _test.Replicas.Sign(i, sent.Request, ReplyStatus.Executed, results));
+        };
+
+        foreach (var sent in blocking)
+            Answer(sent);
+        await Task.WhenAll(calls).InTime();
+
+        var early = sizes.OrderBy(static sent => sent.Key).Take(25).Select(static sent => sent.Value).ToArray();
+        Assert.True(
+            shrinks == early.Any(size => size < _test.Replicas.Options.MaxOperationsPerRequest),
+            string.Join(' ', early)
+        );
+    }
+
     [Fact]
     public async Task Calls_share_a_request_only_as_far_as_they_fit()
     {
@@ -529,7 +560,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
     /// Makes results within the replicas' limits. Each operation is echoed as its result, except that "#5" yields five
     /// bytes, and an operation with "!" is rejected.
     /// </summary>
-    private byte[] Execute(Sent sent, Action<string> onDone)
+    private byte[] Execute(Sent sent, Action<string> onDone, Func<bool>? mayRun = null)
     {
         var results = new OperationResultsBuilder(_test.Replicas.Options);
         results.Start(sent.Operations.Length);
@@ -538,7 +569,7 @@ public sealed class RequestSharingTests : IAsyncDisposable
             results.StartResult();
             try
             {
-                if (results.IsFull)
+                if (results.IsFull || mayRun?.Invoke() == false)
                     throw new NotExecutedException();
                 var result =
                     operation[0] == '#'

@@ -77,6 +77,11 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         "{request}",
         "Times that a request was deferred to a later batch, because its client had reached the work limit."
     );
+    private readonly TaggedCounter _fullBatches = meter.Counter(
+        "pbft.batches.full",
+        "{batch}",
+        "Batches that this replica, as the primary, ended at a limit while more calls waited, by pbft.reason: Count, Bytes, Outcomes, Window, Steps, Memory, Time."
+    );
     private readonly TaggedCounter _callProblems = meter.Counter(
         "pbft.call.problems",
         "{request}",
@@ -148,6 +153,7 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
         _ignored.Declare(PbftTelemetry.Reason, IgnoreNames, tag);
         _busy.Declare(tag);
         _deferred.Declare(tag);
+        _fullBatches.Declare(PbftTelemetry.Reason, Enum.GetNames<BatchLimit>()[1..], tag);
         _divergences.Declare(tag);
         _callProblems.Declare(Problem, CallProblemDocument.Kinds, tag);
         _accusations.Declare(Evidence, Enum.GetNames<EvidenceKind>(), tag);
@@ -388,6 +394,9 @@ internal sealed class ReplicaMetrics(Meter meter) : IDisposable
     public void OnRefusedBusy(int replica) => _busy.Add(1, ReplicaTags[replica]);
 
     public void OnDeferred(int replica, long requests) => _deferred.Add(requests, ReplicaTags[replica]);
+
+    public void OnBatchFull(int replica, BatchLimit limit) =>
+        _fullBatches.Add(1, ReplicaTags[replica], new(PbftTelemetry.Reason, limit.ToString()));
 
     public void OnCallProblem(int replica, string kind) =>
         _callProblems.Add(1, ReplicaTags[replica], new(Problem, kind));

@@ -74,6 +74,40 @@ public sealed class LeaderTests : LeaderTestBase
         Assert.Equal([2L, 3L, 4L], Assert.Single(Proposals).Batch.Requests.Select(r => r.Id.Number));
     }
 
+    [Fact]
+    public void A_batch_that_leaves_requests_waiting_reports_its_limit()
+    {
+        Lead();
+        for (var number = 1; number <= 8; number++)
+            Order(Make.Request(number));
+
+        Lead(executed: 1);
+
+        var full = Assert.Single(Output.Effects.ToArray(), static effect =>
+            effect is { Kind: EffectKind.Report, Event.Kind: ProtocolEventKind.BatchFull }
+        );
+        Assert.Equal((BatchLimit.Count, new SequenceNumber(3)), (full.Event.Limit, full.Event.Sequence));
+    }
+
+    [Theory]
+    [InlineData(1, 1)]
+    [InlineData(3, 6)]
+    public void After_a_deferral_a_client_may_fill_a_batch_twice_unless_its_requests_are_costly(
+        int executed,
+        int allowed
+    )
+    {
+        var queue = new RequestQueue();
+        for (var number = 1; number <= 10; number++)
+            queue.Add(Make.Request(number), Now);
+
+        queue.Limit(Make.Id(1).Client, executed);
+        while (queue.Peek() is not null)
+            queue.Take();
+
+        Assert.Equal(10 - allowed, queue.Count);
+    }
+
     /// <summary>A request waits for others no longer than MaxBatchDelay.</summary>
     [Fact]
     public void A_batch_closes_after_its_delay()

@@ -209,6 +209,18 @@ public sealed class LargeRequestsTests
         }
     }
 
+    [Theory]
+    [InlineData(4, 1 << 20)]
+    [InlineData(9, 65_536)]
+    public void The_next_term_keeps_the_byte_limit_only_if_that_is_recent(int terms, int room)
+    {
+        var options = new ProtocolOptions { Cluster = new(4) };
+        var window = new CongestionWindow(options);
+        window.Finish(window.Add(1_000_000, Make.Noon), Make.Noon.Plus(Step));
+
+        Assert.Equal(room, window.Resume(Make.Noon.Plus(terms * options.PrimaryTerm)).Room);
+    }
+
     /// <summary>
     /// A small batch executes right after a large batch. The leader must not conclude that the large batch's bytes were
     /// transmitted in that short interval.
