@@ -48,7 +48,13 @@ internal sealed class MemoryBudget(ProtocolOptions protocol, HttpOptions http, l
             new("changed rows that are not stored yet, or a state transfer", Changes, Native: 3 * UnsavedBytes),
             new(
                 "cached rows and gaps, and RocksDB's buffers and cache",
-                Tables * (stateCacheBytes + (2 * EmptyRanges.MaxBytes) + KeyUpperBounds.MaxBytes),
+                Tables
+                    * (
+                        stateCacheBytes
+                        + (2 * EmptyRanges.MaxBytes)
+                        + KeyUpperBounds.MaxBytes
+                        + (2 * QueueHeads.MaxBytes)
+                    ),
                 RocksDatabase.MemoryBytes
             ),
             new("the indexes of a state that fills the quota", StateBytes / 64, Native: StateBytes / 128),

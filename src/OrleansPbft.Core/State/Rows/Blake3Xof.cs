@@ -98,6 +98,8 @@ internal static class Blake3Xof
     }
 
     /// <summary>The compression function. The state is in local variables, so that it stays in registers.</summary>
+    /// <remarks>Unoptimized, it is many times slower, and a young process has a long queue of methods to optimize.</remarks>
+    [MethodImpl(MethodImplOptions.AggressiveOptimization)]
     private static void Compress<T, TLanes>(
         ReadOnlySpan<T> h,
         ReadOnlySpan<uint> m,
@@ -201,7 +203,18 @@ internal static class Blake3Xof
         private static Vector<uint> RotateRight(Vector<uint> value, [ConstantExpected] byte bits) =>
             Avx512F.VL.IsSupported && Vector<uint>.Count == Vector256<uint>.Count
                 ? Avx512F.VL.RotateRight(value.AsVector256(), bits).AsVector()
-                : (value >> bits) | (value << (32 - bits));
+            : Avx2.IsSupported && Vector<uint>.Count == Vector256<uint>.Count && bits == 8
+                ? Avx2.Shuffle(value.AsVector256().AsByte(), RotatedBy8).AsUInt32().AsVector()
+            : Avx2.IsSupported && Vector<uint>.Count == Vector256<uint>.Count && bits == 16
+                ? Avx2.Shuffle(value.AsVector256().AsByte(), RotatedBy16).AsUInt32().AsVector()
+            : (value >> bits) | (value << (32 - bits));
+
+        // A rotation by whole bytes is one shuffle, in place of two shifts and an or.
+        private static Vector256<byte> RotatedBy8 =>
+            Vector256.Create(0x0407060500030201, 0x0C0F0E0D080B0A09, 0x0407060500030201, 0x0C0F0E0D080B0A09).AsByte();
+
+        private static Vector256<byte> RotatedBy16 =>
+            Vector256.Create(0x0504070601000302, 0x0D0C0F0E09080B0A, 0x0504070601000302, 0x0D0C0F0E09080B0A).AsByte();
     }
 
     /// <summary>16 blocks at a time, with AVX-512. The portable vector has only eight lanes there.</summary>

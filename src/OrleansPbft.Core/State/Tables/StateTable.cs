@@ -35,6 +35,7 @@ internal sealed class StateTable
     private readonly TableLease? _lease;
     private long _insertions;
     private RecentRows _recent;
+    private QueueHeads? _heads; // of the base, which does not change until the next Rebase
 
     /// <summary>Starts empty.</summary>
     public StateTable() { }
@@ -75,6 +76,8 @@ internal sealed class StateTable
 
     /// <inheritdoc cref="WriteSet.Weight"/>
     public long WrittenWeight => _writes.Weight;
+
+    private QueueHeads Heads => _heads ??= new((keys, isDescending) => _committed!.Scan(keys, isDescending, _lease));
 
     /// <summary>Sets the header; the bytes are copied.</summary>
     /// <exception cref="ArgumentException">The header has more than <see cref="MaxHeaderBytes"/> bytes.</exception>
@@ -182,7 +185,7 @@ internal sealed class StateTable
         IEnumerable<Row> ScanPart(KeyRange part) =>
             Row.Merge(
                 part.Select(written, written.IndexOf, isDescending),
-                _committed?.Scan(part, isDescending, _lease) ?? [],
+                _committed is null ? [] : Heads.Scan(part, keys.To, isDescending),
                 isDescending
             );
 
@@ -236,7 +239,7 @@ internal sealed class StateTable
     public void Rebase(TableBuffer committed)
     {
         _writes.Clear();
-        _recent = default;
+        (_recent, _heads) = (default, null);
         _empty = EmptyRanges.None;
         _committed = committed;
         _header = committed.Header;

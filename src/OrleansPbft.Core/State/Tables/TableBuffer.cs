@@ -1,6 +1,4 @@
 using System.Collections.Immutable;
-using System.Runtime.CompilerServices;
-using System.Runtime.InteropServices;
 
 namespace OrleansPbft.Core;
 
@@ -27,6 +25,7 @@ internal sealed class TableBuffer
     private ChangedRows _sealed = new(); // in the previous interval, until its checkpoint and the caches have them
     private IEnumerator<RowChange>? _uncached; // the rest of the sealed changes, once their checkpoint is the base
     private StateSnapshot _checkpoint;
+    private QueueHeads _heads;
     private EmptyRanges _empty = EmptyRanges.None; // because of removals that are still in memory
 
     /// <param name="cacheBytes">About how much memory unchanged rows may take.</param>
@@ -39,7 +38,7 @@ internal sealed class TableBuffer
         _upperBounds = new(_table);
         Cache = new(checkpoint, _table, cacheBytes);
         _onDamage = onDamage;
-        _checkpoint = checkpoint;
+        (_checkpoint, _heads) = (checkpoint, HeadsOf(checkpoint));
         (_, Count, Size, Header) = checkpoint.Header.Tables[table];
     }
 
@@ -121,7 +120,7 @@ internal sealed class TableBuffer
         using var rows = cursor
             .SkipRemovals(part =>
                 _changed.LayOver(
-                    _sealed.LayOver(_checkpoint.Rows.ScanWithRemovals(_table, part, isDescending), part, isDescending),
+                    _sealed.LayOver(_heads.Scan(part, keys.To, isDescending), part, isDescending),
                     part,
                     isDescending
                 )
@@ -182,12 +181,15 @@ internal sealed class TableBuffer
     /// </summary>
     public void MoveTo(StateSnapshot checkpoint)
     {
-        _checkpoint = checkpoint;
+        (_checkpoint, _heads) = (checkpoint, HeadsOf(checkpoint));
         Cache.MoveTo(checkpoint);
         _uncached = _sealed.All.GetEnumerator();
         UpdateCaches(MaxUpdatesAtOnce);
         _empty = _empty.RemoveShort(out _);
     }
+
+    private QueueHeads HeadsOf(StateSnapshot checkpoint) =>
+        new((keys, isDescending) => checkpoint.Rows.ScanWithRemovals(_table, keys, isDescending));
 
     private void UpdateCaches(int rows)
     {
@@ -211,7 +213,7 @@ internal sealed class TableBuffer
 
     private Row ReadStored(ReadOnlySpan<byte> key)
     {
-        if (_upperBounds.IsBeyondEnd(key))
+        if (_upperBounds.IsBeyondEnd(key) || _heads.Lacks(key))
             return Row.Removal(key);
         try
         {
@@ -241,106 +243,6 @@ internal sealed class TableBuffer
         {
             _onDamage?.Invoke();
             throw;
-        }
-    }
-
-    /// <summary>
-    /// The rows that one checkpoint interval has changed. Only scans need them sorted, so that is put off.
-    /// </summary>
-    private sealed class ChangedRows
-    {
-        /// <summary>The most keys that one scan may have to sort.</summary>
-        private const int MaxUnsorted = 131_072;
-
-        /// <summary>Limits the memory of packed rows that were changed again, and so add no weight.</summary>
-        private const int MaxPackedBytes = 16 << 20;
-
-        // Maps each key's row at the start of the interval to its current row.
-        private readonly Dictionary<Row, Row> _rows = new(Row.ByKey);
-
-        // Holds only the first change of each key, so that a row which changes again and again cannot fill it.
-        private RowArena _arena = new(MaxPackedBytes);
-
-        // Each key of _rows is in one of these two.
-        private readonly SortedSet<Row> _sorted = new(Row.ByKey);
-        private readonly List<Row>?[] _unsorted = new List<Row>[KeyBuckets.Count];
-
-        public IEnumerable<RowChange> All => _rows.Select(static pair => new RowChange(pair.Key, pair.Value));
-
-        public int Count => _rows.Count;
-
-        public Row? Find(ReadOnlySpan<byte> key) =>
-            Count > 0 && _rows.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(key, out var row) ? row : null;
-
-        /// <returns>The key's previous change in this interval; null if this is the first.</returns>
-        public Row? Set(Row before, Row after)
-        {
-            ref var current = ref CollectionsMarshal.GetValueRefOrNullRef(_rows, before);
-            if (!Unsafe.IsNullRef(ref current))
-            {
-                (var earlier, current) = (current, after);
-                return earlier;
-            }
-
-            before = _arena.Pack(before);
-            _rows.Add(before, _arena.Pack(after));
-            if (Count - _sorted.Count > MaxUnsorted)
-                _sorted.Add(before);
-            else
-                (_unsorted[KeyBuckets.IndexOf(before.KeySpan)] ??= []).Add(before);
-            return null;
-        }
-
-        public void Clear()
-        {
-            _arena = new(MaxPackedBytes);
-            _rows.Clear();
-            _sorted.Clear();
-            Array.Clear(_unsorted);
-        }
-
-        /// <summary>Merges these changes into a scan of older rows.</summary>
-        public IEnumerable<Row> LayOver(IEnumerable<Row> older, KeyRange keys, bool isDescending)
-        {
-            if (Count == 0)
-                return older;
-            Sort(KeyBuckets.Of(keys));
-            return Row.Merge(Scan(keys, isDescending), older, isDescending);
-        }
-
-        private IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
-        {
-            // Another scan may sort further buckets meanwhile. That invalidates the enumerator, so this scan seeks again.
-            for (var known = 0; known != _sorted.Count; )
-            {
-                known = _sorted.Count;
-                var first = Row.Removal(keys.From);
-                var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
-                if (Row.ByKey.Compare(first, last) > 0)
-                    yield break;
-                var view = _sorted.GetViewBetween(first, last);
-                foreach (var row in isDescending ? view.Reverse() : view)
-                {
-                    if (keys.IsBelowEnd(row.KeySpan))
-                        yield return _rows[row];
-                    if (known == _sorted.Count)
-                        continue;
-                    keys = isDescending ? keys.Below(row.Key.ToArray()) : keys.AtLeast(KeyRange.After(row.KeySpan));
-                    break;
-                }
-            }
-        }
-
-        private void Sort(KeyBuckets buckets)
-        {
-            for (var i = 0; i < _unsorted.Length; i++)
-            {
-                if (!buckets.Contains(i) || _unsorted[i] is not { } rows)
-                    continue;
-                foreach (var row in rows)
-                    _sorted.Add(row);
-                _unsorted[i] = null;
-            }
         }
     }
 }

@@ -38,7 +38,9 @@ internal sealed class WriteSet
         ref var latest = ref CollectionsMarshal.GetValueRefOrAddDefault(_latest, change.After, out var wasWritten);
         if (wasWritten)
             CollectionsMarshal.AsSpan(_log)[latest].IsOverwritten = true;
-        _log.Add(new(change, Previous: wasWritten ? latest : -1));
+        _log.Add(
+            wasWritten ? new(change, latest, _log[latest].IsNew) : new(change, Previous: -1, change.Before.IsRemoval)
+        );
         latest = Count - 1;
         Weight += _log[^1].Weight;
     }
@@ -46,7 +48,7 @@ internal sealed class WriteSet
     /// <summary>Takes back the last write, and returns it.</summary>
     public RowChange RemoveLast()
     {
-        var (change, previous) = _log[^1];
+        var (change, previous, _) = _log[^1];
         Weight -= _log[^1].Weight;
         _log.RemoveAt(Count - 1);
         if (previous < 0)
@@ -94,6 +96,7 @@ internal sealed class WriteSet
     }
 
     /// <summary>Returns the last write of each key in a range, and of some other keys. Later writes do not change the set.</summary>
+    /// <remarks>It may leave out a key that was added and removed again, so that scans need not step over it.</remarks>
     public ImmutableSortedSet<Row> ToSorted(KeyRange keys)
     {
         var known = _sortedBuckets;
@@ -110,7 +113,8 @@ internal sealed class WriteSet
                 continue;
             if (write.Previous >= 0)
                 sorted.Remove(row);
-            sorted.Add(row);
+            if (!row.IsRemoval || !write.IsNew)
+                sorted.Add(row);
         }
 
         _sortedCount = Count;
@@ -130,7 +134,8 @@ internal sealed class WriteSet
     }
 
     /// <param name="Previous">The index of the key's previous write; -1 if there is none.</param>
-    private record struct Write(RowChange Change, int Previous)
+    /// <param name="IsNew">True if the key had no row before its first write.</param>
+    private record struct Write(RowChange Change, int Previous, bool IsNew)
     {
         public bool IsOverwritten { get; set; }
 

@@ -64,6 +64,37 @@ public sealed class StateTableTests
         string Key() => $"{random.Next(300)}";
     }
 
+    /// <summary>Queues are scanned again and again up to the same end, and most of their keys come and go.</summary>
+    [Theory]
+    [InlineData(1, 2)]
+    [InlineData(2, 20)]
+    public void Random_queues_give_the_content_of_the_model(int seed, int batchSize)
+    {
+        var random = new Random(seed);
+        for (var step = 0; step < 4000; step++)
+        {
+            var queue = $"q{random.Next(3)}/";
+            var key = $"{queue}{(step / 100) + random.Next(40):D3}";
+            var rows = _model.Where(row => row.Key.StartsWith(queue, StringComparison.Ordinal));
+            Assert.Equal(_model.ContainsKey(key), _table.Get(Make.Bytes(key)) is not null);
+            if (random.Next(100) < (step / 500 % 2 == 0 ? 70 : 30))
+                Set(key, new string('v', random.Next(30) == 0 ? 20_000 : random.Next(9)));
+            else
+                Remove(random.Next(2) == 0 ? key : rows.FirstOrDefault().Key ?? key);
+
+            var (from, count) = (random.Next(3) == 0 ? key : queue, random.Next(8) == 0 ? 30 : 1);
+            Assert.Equal(
+                rows.Where(row => string.CompareOrdinal(row.Key, from) >= 0).Take(count),
+                Content(_table, from, $"{queue}~", false).Take(count)
+            );
+            if (random.Next(batchSize) > 0)
+                continue;
+            Commit();
+            if (random.Next(60 / batchSize) == 0)
+                Checkpoint(saves: random.Next(3) == 0);
+        }
+    }
+
     [Fact]
     public void A_scan_of_one_prefix_sees_its_writes_whichever_prefixes_were_sorted_before()
     {
