@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using OrleansPbft.Security;
 using OrleansPbft.Services;
 
 namespace OrleansPbft.ReplicatedGrains;
@@ -10,6 +11,8 @@ namespace OrleansPbft.ReplicatedGrains;
 /// </param>
 internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<PublicKey> Keys)
 {
+    private static readonly SignatureVerifier Verifier = new(new(capacity: 1024), maxKeys: 2 * ClusterSize.MaxReplicas);
+
     public static MemberKeys None { get; } = new([], []);
 
     /// <inheritdoc cref="ClusterConfiguration.MemberClients"/>
@@ -19,7 +22,7 @@ internal sealed record MemberKeys(ImmutableArray<string> Names, ImmutableArray<P
     public int Quorum => Keys.IsEmpty ? Names.Length : new ClusterSize(Names.Length).Quorum;
 
     public bool HasSigned(string member, SigningInput statement, byte[] signature) =>
-        Names.IndexOf(member) is >= 0 and var i && (Keys.IsEmpty || statement.IsSignedBy(Keys[i], signature));
+        Names.IndexOf(member) is >= 0 and var i && (Keys.IsEmpty || statement.IsSignedBy(Keys[i], signature, Verifier));
 
     /// <summary>The member name of a replica in a local cluster.</summary>
     public static string LocalName(int replica) => FormattableString.Invariant($"replica-{replica}");

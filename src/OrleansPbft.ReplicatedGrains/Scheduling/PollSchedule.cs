@@ -16,6 +16,7 @@ internal sealed class PollSchedule(ReminderClock clock)
     private static readonly TimeSpan MaxWait = TimeSpan.FromDays(1); // timers have a limit
 
     private int _lastItems;
+    private bool _hasFailed; // an item of the last poll had no outcome
     private Task? _changed;
     private DateTimeOffset _notBefore; // when the scheduled work last changed, or when its throttling ends
 
@@ -61,19 +62,27 @@ internal sealed class PollSchedule(ReminderClock clock)
     public int CountItems(ProtocolOptions options)
     {
         const int MinItems = 8;
+        const int ItemsInLongBacklog = 256; // the votes on a batch cost as much as about ten items
         const int BytesPerItem = 128; // leaves room for the request's own header
         var most = Math.Min(options.MaxOperationsPerRequest, options.MaxRequestBytes / BytesPerItem);
-        return Math.Min(most, _lastItems < Math.Min(most, MinItems) ? MinItems : WorkScheduler.MaxPollItems);
+        var items =
+            _lastItems < Math.Min(most, MinItems) ? MinItems
+            : _lastItems < WorkScheduler.MaxPollItems || _hasFailed ? WorkScheduler.MaxPollItems
+            : ItemsInLongBacklog;
+        return Math.Min(most, items);
     }
 
     /// <remarks>
     /// An item that fails without an outcome ends its poll, and may hide a backlog. So such a poll counts as full.
     /// Otherwise a lane that keeps failing would leave the other lanes only the small polls.
     /// </remarks>
-    public void OnPolled(IReadOnlyList<OperationResult> results) =>
-        _lastItems = results.Any(static result =>
+    public void OnPolled(IReadOnlyList<OperationResult> results)
+    {
+        _hasFailed = results.Any(static result =>
             result.Status is ExecutionStatus.NotAgreed or ExecutionStatus.NotFinished
-        )
+        );
+        _lastItems = _hasFailed
             ? results.Count
             : results.Count(static result => result.Status != ExecutionStatus.NotExecuted);
+    }
 }

@@ -23,7 +23,7 @@ internal sealed class WorkScheduler(
     OperationContext context
 )
 {
-    /// <summary>The maximum number of operations in a scheduler poll. Each runs at most one item.</summary>
+    /// <summary>The number of operations in a scheduler poll, unless the backlog is very short or long. Each runs at most one item.</summary>
     public const int MaxPollItems = 100;
 
     private const int MaxPostponedBytes = 1 << 20; // limits the arguments of the calls that one failure postpones

@@ -1,5 +1,4 @@
 using System.Globalization;
-using System.Security.Cryptography;
 using System.Text;
 using OrleansPbft.Core;
 using OrleansPbft.Services;
@@ -292,7 +291,7 @@ internal sealed class WorkStore(ServiceState state)
 
     /// <remarks>The name is hashed, because it can be long and is repeated in several rows.</remarks>
     private static string ChannelOf(string name, string channels = Channels) =>
-        $"{channels}{Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(name)).AsSpan(0, 16))}/";
+        $"{channels}{Digest.Of(Encoding.UTF8.GetBytes(name)).ToHex().AsSpan(0, 32)}/";
 
     private ScheduledWork? FindFirst(string prefix) =>
         prefix == ByTime ? null : state.Range<ScheduledWork>(prefix).FirstOrDefault().Value;

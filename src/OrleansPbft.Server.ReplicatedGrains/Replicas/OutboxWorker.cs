@@ -32,10 +32,15 @@ internal sealed class OutboxWorker(
 ) : BackgroundService
 {
     private const int MaxAttemptsAtOnce = 16;
+
+    /// <summary>How many requests of a handler may be between their check and the delivery of their answers.</summary>
+    private const int MaxOpenRequests = 256;
+
     private const int MaxDisagreements = 3;
     private const int MaxErrorChars = 200;
 
     private static readonly TimeSpan MaxAttempt = TimeSpan.FromMinutes(5);
+    private static readonly TimeSpan MaxAgeOfCheck = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MaxBackoff = TimeSpan.FromMinutes(1);
 
     // The outbox is also polled at this interval, because a starting replica may load requests without signalling a
@@ -45,7 +50,8 @@ internal sealed class OutboxWorker(
     private readonly ConcurrentDictionary<(Guid Request, string Member), OutboxJob> _jobs = [];
 
     // Each handler has its own slots for attempts, so that an external system that hangs does not hold up the others.
-    private readonly ConcurrentDictionary<(string Member, string Handler), SemaphoreSlim> _slots = [];
+    private readonly ConcurrentDictionary<(string Member, string Handler), Slots> _slots = [];
+    private readonly JobThreads _threads = new("pbft outbox");
     private readonly ConcurrentDictionary<string, LogLimiter> _logLimiters = []; // by handler
 
     private GrainClient Client => clients.Grains;
@@ -206,33 +212,48 @@ internal sealed class OutboxWorker(
     }
 
     /// <returns>True if the request needs no further attempt.</returns>
+    /// <remarks>Only the handler holds one of the few slots, so that many checks share a read, and many answers a batch.</remarks>
     private async Task<bool> AttemptAsync(OutboxJob job, CancellationToken stop)
     {
-        var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new(MaxAttemptsAtOnce));
-        await slots.WaitAsync(job.Cancelled);
+        var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new());
+        await slots.Open.WaitAsync(job.Cancelled);
+        Task? delivery = null;
         try
         {
             job.Attempts++;
-            if (!await Client.ReadAsync<bool>(GrainCall.IsWaiting(job.Id, job.Member), job.Cancelled))
+            if (!await IsWaitingAsync())
                 return true;
-            // The answer is delivered before the slot is released, so that it never queues behind handlers that hang.
-            // It is also delivered before the scope is disposed of, because that can fail.
-            await using var scope = scopes.CreateAsyncScope();
-            var answer = await RunAsync(job, scope.ServiceProvider).WaitAsync(stop);
-            job.HasAnswer = true;
-            await DeliverAsync(job, answer, stop);
-            return true;
+            var checkedAt = time.GetTimestamp();
+            await slots.Running.WaitAsync(job.Cancelled);
+            try
+            {
+                if (time.GetElapsedTime(checkedAt) > MaxAgeOfCheck && !await IsWaitingAsync())
+                    return true;
+                // The delivery begins before the scope is disposed of, because that can fail or hang.
+                await using var scope = scopes.CreateAsyncScope();
+                var answer = await RunAsync(job, scope.ServiceProvider).WaitAsync(stop);
+                job.HasAnswer = true;
+                delivery = DeliverAsync(job, answer, stop);
+                return true;
+            }
+            finally
+            {
+                slots.Running.Release();
+            }
         }
         // This includes the handler's exceptions.
         catch (Exception failure) when (!job.Cancelled.IsCancellationRequested && !stop.IsCancellationRequested)
         {
             Report(job, failure);
-            return false;
+            return job.HasAnswer;
         }
         finally
         {
-            slots.Release();
+            await (delivery ?? Task.CompletedTask); // fails only when the silo stops
+            slots.Open.Release();
         }
+
+        Task<bool> IsWaitingAsync() => Client.ReadAsync<bool>(GrainCall.IsWaiting(job.Id, job.Member), job.Cancelled);
     }
 
     private async Task<MemberAnswer> RunAsync(OutboxJob job, IServiceProvider services)
@@ -252,15 +273,12 @@ internal sealed class OutboxWorker(
             );
         using var timeout = new CancellationTokenSource(left < MaxAttempt ? left : MaxAttempt, time);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(job.Cancelled, timeout.Token);
+        ended.Token.ThrowIfCancellationRequested();
         var context = new OutboxContext(job.Id, job.Member, job.Attempts, services, ended.Token);
         // A handler that blocks must not take a thread of the pool. A handler that ignores its token keeps its slot
         // until it returns: it may still succeed, and abandoning it would let the threads grow without a limit.
-        var running = Task.Factory.StartNew(
-            () => handler.RunAsync(request, context, new(references)),
-            ended.Token,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default
-        );
+        var running = new Task<Task<MemberAnswer>>(() => handler.RunAsync(request, context, new(references)));
+        _threads.Start(running.RunSynchronously);
         return await running.Unwrap();
     }
 
@@ -337,6 +355,14 @@ internal sealed class OutboxWorker(
         var limiter = _logLimiters.GetOrAdd(job.Name, _ => new(time.TimestampFrequency));
         if (limiter.TryAdmit(time.GetTimestamp(), out var suppressed))
             log.OutboxAttemptFailed(failure, job.Name, job.Id, job.Attempts, LogLimiter.Describe(suppressed));
+    }
+
+    /// <summary>The limits of one handler.</summary>
+    private sealed record Slots
+    {
+        public SemaphoreSlim Open { get; } = new(MaxOpenRequests);
+
+        public SemaphoreSlim Running { get; } = new(MaxAttemptsAtOnce);
     }
 
     /// <summary>

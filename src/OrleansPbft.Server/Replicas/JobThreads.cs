@@ -1,11 +1,11 @@
 namespace OrleansPbft.Server;
 
-/// <summary>Runs each of a replica's background jobs at once, on a thread that has no other job. Thread-safe.</summary>
+/// <summary>Runs each background job at once, on a thread that has no other job. Thread-safe.</summary>
 /// <remarks>
 /// A job such as reading a range of the state can take long. On the thread pool, it would hold up sockets and timers. A thread
 /// stays for a moment after its job, because each batch may have a job, and starting a thread delays the replica.
 /// </remarks>
-internal sealed class JobThreads
+internal sealed class JobThreads(string name = "pbft job")
 {
     private static readonly TimeSpan Linger = TimeSpan.FromMilliseconds(500);
 
@@ -27,7 +27,7 @@ internal sealed class JobThreads
             _idle++;
         }
 
-        new Thread(RunAll) { IsBackground = true, Name = "pbft job" }.UnsafeStart();
+        new Thread(RunAll) { IsBackground = true, Name = name }.UnsafeStart();
     }
 
     private void RunAll()

@@ -115,6 +115,11 @@ internal readonly struct SigningInput
         return verifier is not null && EcdsaSignature.Verify(verifier, hash, signature);
     }
 
+    /// <summary>Like <see cref="IsSignedBy(PublicKey, byte[])"/>, for a key that signs often. Importing it takes longer than verifying.</summary>
+    public bool IsSignedBy(PublicKey key, byte[] signature, SignatureVerifier verifier) =>
+        signature.Length == EnvelopeEncoding.SignatureBytes
+        && verifier.Verify(_hash, key, signature) == RejectReason.None;
+
     private static string Text(long number) => number.ToString(CultureInfo.InvariantCulture);
 
     // Words must be printable text, or a TLS 1.2 handshake could sign a statement with an identity key

@@ -60,6 +60,28 @@ public sealed class PollScheduleTests : LogbookRig
         Assert.Contains(1, PollersAfter(new ProtocolOptions { Cluster = new(4) }.PrimaryTerm * 0.8));
     }
 
+    [Fact]
+    public void Polls_grow_with_the_backlog_but_not_beside_a_failing_item()
+    {
+        var options = new ProtocolOptions { Cluster = new(4) };
+
+        Assert.Equal(
+            [8, 100, 256, 100],
+            [
+                After(2, ExecutionStatus.Done),
+                After(8, ExecutionStatus.Done),
+                After(100, ExecutionStatus.Done),
+                After(256, ExecutionStatus.NotAgreed),
+            ]
+        );
+
+        int After(int items, ExecutionStatus status)
+        {
+            _silos[0].OnPolled([.. Enumerable.Repeat(new OperationResult(status, default), items)]);
+            return _silos[0].CountItems(options);
+        }
+    }
+
     private int[] PollersAfter(TimeSpan delay, TimeSpan throttled = default)
     {
         _now += delay;
