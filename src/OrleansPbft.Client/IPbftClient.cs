@@ -29,6 +29,9 @@ public interface IPbftClient
     /// <summary>The types that this client must not send. Ask the <see cref="Signer"/>.</summary>
     internal SkippedMembers Skipped => SkippedMembers.Of(this);
 
+    /// <summary>Fetches the receipts of this client's concurrent calls together; null if it cannot. Ask the <see cref="Signer"/>.</summary>
+    internal ReceiptBatcher? OwnReceipts => null;
+
     /// <summary>True if <see cref="QueryAsync"/> orders its reads, so that they have receipts.</summary>
     internal bool OrdersReads => false;
 

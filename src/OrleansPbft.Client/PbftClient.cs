@@ -75,6 +75,8 @@ public sealed class PbftClient : IPbftClient, IAsyncDisposable
 
     ClusterInfo IPbftClient.Cluster => Cluster;
 
+    ReceiptBatcher IPbftClient.OwnReceipts => field ??= new(this);
+
     /// <summary>Creates a client. In a web server or a silo, call <c>AddPbftClient</c> with the same options.</summary>
     /// <remarks>
     /// With a <see cref="PbftClientOptions.Folder"/> or a <see cref="PbftClientOptions.Cluster"/>, no silo is contacted

@@ -17,7 +17,7 @@ internal sealed class ReceiptBatcher(IPbftClient client)
     private List<Waiter> _waiting = [];
     private bool _isRunning;
 
-    /// <param name="index">Must come from an accepted reply, because a missing entry fails its neighbours too.</param>
+    /// <param name="index">Should come from an accepted reply, because a missing entry slows its neighbours down.</param>
     public Task<Receipt> GetAsync(long index, CancellationToken cancellationToken)
     {
         var waiter = new Waiter(index, Spans.CallersContext(), new(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -69,6 +69,11 @@ internal sealed class ReceiptBatcher(IPbftClient client)
             var receipts = await CollectAsync(Array.ConvertAll(waiters, static waiter => waiter.Index));
             foreach (var (waiter, receipt) in waiters.Zip(receipts))
                 waiter.Receipt.SetResult(receipt);
+        }
+        catch (PbftOperationException) when (waiters.Length > 1)
+        {
+            // The ledger may have dropped one entry, which must not fail its neighbours.
+            await Task.WhenAll(waiters.Select(waiter => ServeAsync([waiter])));
         }
         catch (Exception failure)
         {

@@ -60,7 +60,11 @@ public sealed class ReceiptClient : IPbftClient
             // Ask the innermost client. A UserClient hides recorded calls that do not name that user. Of a large call
             // that changed nothing, the ledger keeps only a hash, which names no user. So the wrapper would hide the
             // user's own call.
-            return await _client.Signer.GetReceiptAsync(index, cancellationToken);
+            var signer = _client.Signer;
+            return await (
+                signer.OwnReceipts?.GetAsync(index, cancellationToken)
+                ?? signer.GetReceiptAsync(index, cancellationToken)
+            );
         }
         catch (PbftException failure)
         {
