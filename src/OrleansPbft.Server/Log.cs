@@ -288,6 +288,12 @@ internal static partial class Log
     [LoggerMessage(1471, LogLevel.Information, "Request {Id} of {Name} has ended with status {Status}{Subject}")]
     public static partial void OperatorAnswered(this ILogger log, string id, string name, int status, string subject);
 
+    /// <summary>
+    /// A busy token's requests to the key-value store are about to be served. Only a change that fails gets an entry 1471.
+    /// </summary>
+    [LoggerMessage(1479, LogLevel.Information, "Requests of {Name} from {From}: {What}")]
+    public static partial void OperatorRequestedSeveral(this ILogger log, string name, string from, string what);
+
     /// <summary>How often a read was repeated after its entry 1470.</summary>
     [LoggerMessage(1472, LogLevel.Information, "{Count} more of {Name} from {From}: {What}")]
     public static partial void OperatorRepeated(this ILogger log, long count, string name, string from, string what);

@@ -31,6 +31,8 @@ internal sealed class ClientGrainProxy(
 
     public IPbftClient Signer => this;
 
+    ReceiptBatcher IPbftClient.OwnReceipts => field ??= new(this);
+
     SkippedMembers IPbftClient.Skipped => skipped;
 
     /// <summary>Gets a client grain that nobody else uses.</summary>

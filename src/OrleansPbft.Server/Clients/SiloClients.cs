@@ -24,11 +24,7 @@ internal sealed class SiloClients(
     SiloApplication? application = null
 )
 {
-    private const int HttpSessions = 8;
-
-    private readonly Lazy<IPbftClient[]> _http = new(() =>
-        [.. Enumerable.Range(0, HttpSessions).Select(index => cluster.OpenSession($"http-{index}"))]
-    );
+    private readonly Lazy<IPbftClient> _http = new(() => cluster.OpenSession("http"));
     private readonly Lazy<GrainClient> _grains = new(() => new(cluster.OpenSession("grains", callerKey.Keys)));
     private readonly Lazy<ConfigurationClient> _configuration = new(() =>
         new(cluster.OpenSession("configuration"), () => epochs.Cluster.Configuration!)
@@ -37,7 +33,6 @@ internal sealed class SiloClients(
         ? null
         : new Lazy<GrainClient>(() => new(cluster.OpenSession("application", application.Client.Key)));
     private readonly KeyPair? _applicationKey = application?.Client.Key;
-    private uint _turn;
 
     /// <summary>
     /// Calls replicated grains, and signs with the silo's persistent client key. Only for a cluster that has such
@@ -57,6 +52,6 @@ internal sealed class SiloClients(
     /// <summary>Calls the configuration service. Not available in a local cluster.</summary>
     public ConfigurationClient Configuration => _configuration.Value;
 
-    /// <summary>Gets a session for a caller of the HTTP API. The sessions take turns, so that signing uses all cores.</summary>
-    public IPbftClient NextForHttp() => _http.Value[Interlocked.Increment(ref _turn) % HttpSessions];
+    /// <summary>Serves all callers of the HTTP API, so that their operations share requests and signatures.</summary>
+    public IPbftClient Http => _http.Value;
 }

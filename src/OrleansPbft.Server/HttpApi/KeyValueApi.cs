@@ -19,7 +19,7 @@ internal static class KeyValueApi
         var store = endpoints
             .MapGroup("/v1/kv")
             .WithTags("Key-value store")
-            .WithMetadata(OperationLimiter.Marker)
+            .WithMetadata(OperationLimiter.Marker, OperatorLog.Frequent)
             .AddEndpointFilter(RequireStoreAsync);
         ReceiptFilter.AddTo(store);
         store
@@ -200,7 +200,7 @@ internal static class KeyValueApi
     ) => KeyValueAnswer.Of(await StoreOf(context, silo).SubmitAsync([operation], cancelled));
 
     private static IPbftClient StoreOf(HttpContext context, SiloServices silo) =>
-        ReceiptFilter.Track(context, silo.Clients.NextForHttp().For(nameof(KeyValueStore)));
+        ReceiptFilter.Track(context, silo.Clients.Http.For(nameof(KeyValueStore)));
 
     /// <summary>Makes the answer for an operation that the store did not carry out.</summary>
     private static IResult Refuse(string key, KeyValueAnswer answer)

@@ -58,7 +58,7 @@ internal static class LedgerApi
         CancellationToken cancelled
     )
     {
-        var receipt = await silo.Clients.NextForHttp().GetReceiptAsync(index, cancelled);
+        var receipt = await silo.Clients.Http.GetReceiptAsync(index, cancelled);
         if (receipt.Body.IsEmpty)
             receipt = receipt.WithBody((await OwnLedger(silo).ReadEntriesAsync([index], cancelled))[0].Body);
         return TypedResults.Text(receipt.ToString(), "text/plain; charset=utf-8");

@@ -102,7 +102,7 @@ internal static class MembersApi
     {
         if (silo.Cluster.Configuration!.Access != AccessMode.Listed)
             throw new BadHttpRequestException("This cluster serves every client that has a key, so it has no list.");
-        await new ClientListClient(silo.Clients.NextForHttp()).ChangeAsync(change, cancelled);
+        await new ClientListClient(silo.Clients.Http).ChangeAsync(change, cancelled);
         return TypedResults.NoContent();
     }
 

@@ -8,6 +8,7 @@ namespace OrleansPbft.Server;
 /// <summary>Logs the operators' requests and the refused tokens for <see cref="RequestGuard"/>. Thread-safe.</summary>
 /// <remarks>
 /// A dashboard repeats its reads every 2 s. So a read is logged once in each interval, and its repetitions are counted.
+/// A busy token's requests to the key-value store share entries, so that the log keeps up with thousands a second.
 /// Nothing else that an operator does is ever left out. Bodies are not logged, because they contain user data.
 /// </remarks>
 internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<OperatorLog> log)
@@ -25,6 +26,7 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     private static readonly TimeSpan Burst = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
+    private readonly SharedEntries _shared = new(time, log);
     private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
 
     // Separate limiters, so that a stranger's flood cannot hide the misuse of a known token.
@@ -42,6 +44,9 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     /// <summary>Marks a route that has no stored data, and that the dashboard polls with ever new arguments.</summary>
     public static object Polled { get; } = new();
 
+    /// <summary>Marks a route whose URL says all that the log needs, and that programs may call very often.</summary>
+    public static object Frequent { get; } = new();
+
     /// <summary>Names what a request's body addresses, such as a grain and its method. Never pass an argument.</summary>
     public static void SetSubject(HttpContext context, string subject) => context.Items[typeof(OperatorLog)] = subject;
 
@@ -54,8 +59,16 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         var what = Redact(isPolled ? RouteOf(context) : $"{request.Method} {request.GetEncodedPathAndQuery()}{user}");
         var (who, origin) = (token?.Name ?? "(no token)", OriginOf(context));
         await using var withdrawal = (token?.Withdrawal.Token ?? default).Register(context.Abort);
+        if (!mayChange && TryCount((who, origin, what), adds: false))
+        {
+            await next(context);
+            return;
+        }
+
         // Wait before counting, so that a request which gives up meanwhile cannot hide its repetitions.
-        if (Reserve(token, (mayChange ? 2 * CharsPerEntry : CharsPerEntry) + what.Length, MaxWait) is not { } wait)
+        var isShared = context.GetEndpoint()?.Metadata.Contains(Frequent) == true && IsBusy(token);
+        var overhead = isShared ? SharedEntries.CharsPerRequest : (mayChange ? 2 : 1) * CharsPerEntry;
+        if (Reserve(token, overhead + what.Length, MaxWait) is not { } wait)
         {
             context.Response.Headers.RetryAfter = "5";
             await ProblemMapper.WriteAsync(
@@ -68,7 +81,14 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         }
 
         await Task.Delay(wait, Time, context.RequestAborted);
-        if (mayChange || !TryCount((who, origin, what)))
+        if (isShared)
+        {
+            await _shared.AddAsync(who, origin, what, () => Reserve(token, CharsPerEntry, TimeSpan.MaxValue));
+            await ServeSharedAsync(context, next, who, what, mayChange);
+            return;
+        }
+
+        if (mayChange || !TryCount((who, origin, what), adds: true))
             log.OperatorRequested(context.TraceIdentifier, who, origin, what);
         try
         {
@@ -142,6 +162,38 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         return IPEndPoint.TryParse(claim, out var client) ? $"{peer} (forwarded for {client.Address})" : $"{peer}";
     }
 
+    /// <summary>Serves a request whose entry has no id. Only a change that does not succeed gets an entry at its end.</summary>
+    private async Task ServeSharedAsync(
+        HttpContext context,
+        RequestDelegate next,
+        string who,
+        string what,
+        bool mayChange
+    )
+    {
+        var hasSucceeded = false;
+        try
+        {
+            await next(context);
+            hasSucceeded = context.Response.StatusCode < StatusCodes.Status400BadRequest;
+        }
+        finally
+        {
+            if (mayChange && !hasSucceeded)
+            {
+                Reserve(Caller.Of(context).Token, CharsPerEntry + what.Length, TimeSpan.MaxValue);
+                log.OperatorAnswered(context.TraceIdentifier, who, context.Response.StatusCode, $": {what}");
+            }
+        }
+    }
+
+    /// <summary>True if a token has used more than half of its burst.</summary>
+    private bool IsBusy(OperatorToken? token)
+    {
+        lock (_repetitions)
+            return token?.PacedUntil > Time.GetElapsedTime(0) - (Burst / 2);
+    }
+
     /// <summary>Charges a token for its entries, so that its flood cannot push one of its downloads out of the log.</summary>
     /// <returns>How long the entries must wait; null, without a charge, if that would be longer than the limit.</returns>
     private TimeSpan? Reserve(OperatorToken? token, int chars, TimeSpan limit)
@@ -161,12 +213,13 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     }
 
     /// <summary>Counts a read that is already in the log, and returns false for any other.</summary>
-    private bool TryCount((string Name, string Origin, string Request) read)
+    /// <param name="adds">True if the caller logs such another read, so that its repetitions are counted.</param>
+    private bool TryCount((string Name, string Origin, string Request) read, bool adds)
     {
         lock (_repetitions)
         {
             var isKnown = _repetitions.TryGetValue(read, out var count);
-            if (isKnown || (_repetitions.Count < MaxCounted && read.Request.Length <= MaxCounted))
+            if (isKnown || (adds && _repetitions.Count < MaxCounted && read.Request.Length <= MaxCounted))
                 _repetitions[read] = isKnown ? count + 1 : 0;
             return isKnown;
         }

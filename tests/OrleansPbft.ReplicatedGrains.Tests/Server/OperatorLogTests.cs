@@ -125,6 +125,40 @@ public sealed class OperatorLogTests : IDisposable
     }
 
     [Fact]
+    public async Task A_busy_tokens_puts_share_entries_and_none_is_served_before_it_is_logged()
+    {
+        const int Puts = 4000;
+        var puts = Enumerable
+            .Range(0, Puts)
+            .Select(i => RequestGuard.InvokeAsync(Request(Ada, $"PUT /k{i}.", OperatorLog.Frequent), context =>
+                {
+                    if (i % 500 == 499)
+                        Assert.Contains(_log.Collector.GetSnapshot(), record =>
+                            record.Message.Contains($"PUT /k{i}.", StringComparison.Ordinal)
+                        );
+                    context.Response.StatusCode =
+                        i == Puts - 1 ? StatusCodes.Status409Conflict : StatusCodes.Status200OK;
+                    return Task.CompletedTask;
+                }));
+
+        var all = Task.WhenAll(puts);
+        while (!all.IsCompleted)
+        {
+            _time.Advance(TimeSpan.FromMilliseconds(10));
+            await Task.Yield();
+        }
+
+        await all;
+        var lines = TakeLines();
+        Assert.Equal(Puts + 1, lines.Sum(static line => line.AsSpan().Count("PUT /k")));
+        Assert.Contains($"Request 7 of ada has ended with status 409: PUT /k{Puts - 1}.", lines);
+        Assert.Contains(lines, static line =>
+            line.StartsWith("Requests of ada from 192.0.2.1: PUT /k", StringComparison.Ordinal)
+            && line.Contains(", PUT /k", StringComparison.Ordinal)
+        );
+    }
+
+    [Fact]
     public async Task Padding_hides_no_part_of_a_read()
     {
         foreach (var prefix in (string[])["one", "two"])
