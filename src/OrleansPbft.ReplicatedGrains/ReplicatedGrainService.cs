@@ -175,6 +175,20 @@ internal sealed class ReplicatedGrainService(
         return copy;
     }
 
+    /// <summary>Like <see cref="CopyRecord"/>, for the grains of a page, and without their waiting work.</summary>
+    public ReplicatedGrainService CopyRecords(string grain, IEnumerable<string> keys)
+    {
+        var copy = new ReplicatedGrainService(classes) { Members = Members };
+        foreach (var key in keys)
+        {
+            var path = $"{classes.Resolve(new(grain, key)).Path}";
+            if (Values.FindBytes(path) is { } record)
+                copy.Values.PutBytes(path, record.Span);
+        }
+
+        return copy;
+    }
+
     /// <summary>Like <see cref="CopyRecord"/>, with a page of one of the grain's collections.</summary>
     public ReplicatedGrainService CopyEntries(GrainPath grain, EntryQuery query)
     {

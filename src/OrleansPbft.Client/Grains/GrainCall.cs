@@ -152,8 +152,9 @@ internal sealed record GrainCall(
         With(nameof(ReadState), grain, key, offset, digest);
 
     /// <summary>Like <see cref="ListKeys"/>, for a <see cref="StatePage"/>. A state that fits no page is null there.</summary>
-    public static GrainCall ListStates(string grain, string? after, int limit) =>
-        With(nameof(ListStates), grain, after, limit);
+    /// <remarks>Only the operator sets <paramref name="isOfCopy"/>, for records that were copied out of a replica.</remarks>
+    public static GrainCall ListStates(string grain, string? after, int limit, bool isOfCopy = false) =>
+        isOfCopy ? With(nameof(ListStates), grain, after, limit, true) : With(nameof(ListStates), grain, after, limit);
 
     /// <summary>Like <see cref="FindKeys"/>, for a page as in <see cref="ListStates"/>.</summary>
     public static GrainCall FindStates(

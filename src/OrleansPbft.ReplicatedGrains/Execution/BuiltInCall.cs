@@ -130,7 +130,7 @@ internal sealed class BuiltInCall(GrainTransaction transaction, GrainCall call)
 
     private byte[] ListStates()
     {
-        var (prefix, states) = ($"{RequireReadable(GrainData.Keys).Name}/", new StateQuery(this));
+        var (prefix, states) = ($"{RequireReadable(GrainData.Keys).Name}/", new StateQuery(this, isOfCopy: IsSet(3)));
         var keys = KeyPages.List(transaction.State, prefix, Argument<string?>(1), Argument<int>(2), states.TryAdd);
         return states.Complete(keys.Next, unindexed: 0);
     }

@@ -5,7 +5,8 @@ using OrleansPbft.Services;
 namespace OrleansPbft.ReplicatedGrains;
 
 /// <summary>Answers the built-in calls that show the states of grains: one, a part of one, or a page.</summary>
-internal sealed class StateQuery(BuiltInCall call)
+/// <param name="isOfCopy">True if the operator reads copied records, for which no replica waits.</param>
+internal sealed class StateQuery(BuiltInCall call, bool isOfCopy = false)
 {
     /// <summary>The room of a page for its cursor, for a key whose state is left out, and for a signed outcome.</summary>
     private const int ReservedBytes = 32 << 10;
@@ -71,7 +72,7 @@ internal sealed class StateQuery(BuiltInCall call)
             return false;
         GrainPath path = new(call.RequireReadable(call.Class, GrainData.State, key).Name, key);
         var stored = _transaction.State.FindBytes($"{path}")!.Value;
-        var state = isOperator || stored.Length > room ? null : _view.ToJson(call.Class, path, stored);
+        var state = (isOperator && !isOfCopy) || stored.Length > room ? null : _view.ToJson(call.Class, path, stored);
         var name = ServiceJson.Encode(key);
         var bytes = BytesPerEntry + name.Length + (state?.Length ?? stored.Length);
         if (bytes > room && _page is not [])
@@ -121,7 +122,7 @@ internal sealed class StateQuery(BuiltInCall call)
             throw new PbftMigrationPendingException(
                 $"{MigrationInvocation.Refuse(path, migration).Message} Held for it: {string.Join(", ", held.Select(static one => $"{one.Method} waits for {one.WaitsFor}").Distinct())}."
             );
-        var state = _view.ToJson(grain, path, stored);
+        var state = _view.ToJsonCached(grain, path, stored);
         return work?.AddTo(state, room) ?? state;
     }
 }

@@ -10,8 +10,10 @@ namespace OrleansPbft.ReplicatedGrains;
 /// <param name="isSnapshot">
 /// True if the value need not be checked: its copy is only compared or written, or the value is a checked copy itself.
 /// </param>
-internal struct ValueCopier(bool isSnapshot)
+/// <param name="maxBytes">The limit of the objects, and also of the characters of the strings.</param>
+internal struct ValueCopier(bool isSnapshot, long maxBytes = ValueCopier.MaxBytes)
 {
+    /// <summary>The limit of a copy for which a call is charged.</summary>
     public const int MaxBytes = 1 << 20;
 
     private const int StringOverheadBytes = 32;
@@ -41,6 +43,9 @@ internal struct ValueCopier(bool isSnapshot)
     /// <summary>The objects that were copied; null if none can occur twice, or if the value need not be checked.</summary>
     public ObjectOwners? Owners { get; private init; }
 
+    /// <summary>True if <see cref="TryCopy"/> would have given up because of the size.</summary>
+    public readonly bool IsLarge => _bytes > MaxBytes || _sharedChars > MaxBytes;
+
     /// <summary>What the copy so far costs a call.</summary>
     public readonly double Steps => (double)(_bytes + _sharedChars) / GrainPrices.CopiedBytesPerStep;
 
@@ -69,7 +74,7 @@ internal struct ValueCopier(bool isSnapshot)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryEnter(long bytes)
     {
-        HasGivenUp |= ++_depth > MaxDepth || _bytes + bytes > MaxBytes;
+        HasGivenUp |= ++_depth > MaxDepth || _bytes + bytes > maxBytes;
         _bytes += HasGivenUp ? 0 : bytes;
         return !HasGivenUp;
     }
@@ -83,7 +88,7 @@ internal struct ValueCopier(bool isSnapshot)
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryShare(int chars)
     {
-        HasGivenUp |= _sharedChars + chars > MaxBytes;
+        HasGivenUp |= _sharedChars + chars > maxBytes;
         _sharedChars += HasGivenUp ? 0 : chars;
         _strings++;
         return !HasGivenUp;

@@ -23,6 +23,9 @@ internal sealed class DecodedStateCache
     /// <summary>A state with fewer stored bytes is decoded about as quickly as it is found and copied.</summary>
     private const int MinStateBytes = 1024;
 
+    /// <summary>A larger state, as bytes or as objects, would leave too little room for others.</summary>
+    private const long MaxStateBytes = MaxBytes / 4;
+
     private const int EntryOverheadBytes = 256;
 
     private readonly Dictionary<StateId, LinkedListNode<Entry>> _entries = [];
@@ -40,11 +43,15 @@ internal sealed class DecodedStateCache
         UseState(id, stored) is { } entry ? Copy(entry, codec, target) : Decode(id, codec, stored, reader, target);
 
     /// <summary>Like <see cref="Read"/>, for a read-only method. The cached objects serve as the snapshot.</summary>
-    /// <remarks>The method still gets a copy, because a comparison misses changes such as a list's capacity.</remarks>
     /// <param name="snapshot">
     /// Valid during this transaction, and charged like <see cref="ValueSnapshot.TryCopy"/>. Null if the state was not
     /// cached. The caller must then take the snapshot.
     /// </param>
+    /// <remarks>
+    /// The method still gets a copy, because a comparison misses changes such as a list's capacity.
+    /// The caller could only encode a large state, which is slow. So such a state has its snapshot from here, whether it
+    /// was cached or not. That costs nothing beyond the decoding, which takes longer than both copies.
+    /// </remarks>
     public object? ReadWithSnapshot(
         StateId id,
         Codec codec,
@@ -55,10 +62,11 @@ internal sealed class DecodedStateCache
     )
     {
         snapshot = null;
-        if (UseState(id, stored) is not { } entry)
-            return Decode(id, codec, stored, reader, target);
-        var copy = Copy(entry, codec, target);
-        GrainMeter.Charge(entry.CopyingSteps);
+        var cached = UseState(id, stored);
+        var copy = cached is null ? Decode(id, codec, stored, reader, target) : Copy(cached, codec, target);
+        if ((cached ?? FindLarge(id, stored)) is not { } entry)
+            return copy;
+        GrainMeter.Charge(entry.IsLarge ? 0 : entry.CopyingSteps);
         snapshot = ValueSnapshot.Of(codec, entry.Value);
         entry.SnapshotTransaction = _transaction;
         entry.Share(stored);
@@ -96,7 +104,7 @@ internal sealed class DecodedStateCache
     private static object? Copy(Entry entry, Codec codec, object? target)
     {
         ValueDecoder.Charge(entry.DecodingMemory);
-        var copier = new ValueCopier(isSnapshot: true) { Target = target, IsMeasured = true };
+        var copier = new ValueCopier(isSnapshot: true, MaxStateBytes) { Target = target, IsMeasured = true };
         var copy = codec.CopyObject(ref copier, entry.Value);
         Invariant.Require(!copier.HasGivenUp, "a copy can be copied again");
         return copy;
@@ -111,6 +119,11 @@ internal sealed class DecodedStateCache
 
     private Entry? UseState(StateId id, ReadOnlyMemory<byte> stored) =>
         stored.Length >= MinStateBytes ? Use(id, stored) : null;
+
+    private Entry? FindLarge(StateId id, ReadOnlyMemory<byte> stored) =>
+        _entries.GetValueOrDefault(id)?.Value is { IsLarge: true } entry && entry.Stored.Span.SequenceEqual(stored.Span)
+            ? entry
+            : null;
 
     private Entry? Use(StateId id, ReadOnlyMemory<byte> stored)
     {
@@ -134,7 +147,11 @@ internal sealed class DecodedStateCache
     /// <param name="decodingMemory">What decoding the bytes is charged; null if decoding may run other code.</param>
     private void Keep(StateId id, Codec codec, ReadOnlyMemory<byte> stored, object? value, long? decodingMemory)
     {
-        if (stored.Length is < MinStateBytes or > ValueCopier.MaxBytes || decodingMemory is not { } memory)
+        if (
+            stored.Length < MinStateBytes
+            || decodingMemory is not { } memory
+            || Math.Max(stored.Length, memory) > MaxStateBytes
+        )
             return;
         var previous = _entries.GetValueOrDefault(id)?.Value;
         if (previous?.Stored.Span.SequenceEqual(stored.Span) == true)
@@ -142,7 +159,7 @@ internal sealed class DecodedStateCache
         Remove(id);
 
         var recycler = previous is null || previous.SnapshotTransaction == _transaction ? new() : previous.Recycler;
-        var copier = new ValueCopier(isSnapshot: false) { Recycler = recycler };
+        var copier = new ValueCopier(isSnapshot: false, MaxStateBytes) { Recycler = recycler };
         var copy = codec.CopyObject(ref copier, value);
         if (copier.HasGivenUp)
             return;
@@ -156,6 +173,7 @@ internal sealed class DecodedStateCache
         {
             Bytes = EntryOverheadBytes + id.Bytes + stored.Length + copier.Memory,
             CopyingSteps = copier.Steps,
+            IsLarge = copier.IsLarge,
             LastTransaction = _transaction,
         };
         Insert(entry);
@@ -185,6 +203,9 @@ internal sealed class DecodedStateCache
         public ReadOnlyMemory<byte> Stored { get; private set; } = Buffer;
 
         public double CopyingSteps { get; init; }
+
+        /// <inheritdoc cref="ValueCopier.IsLarge"/>
+        public bool IsLarge { get; init; }
 
         public long Bytes { get; init; }
 

@@ -81,6 +81,19 @@ internal sealed class StateView(GrainTransaction transaction, string call)
             ?? throw new OperationRejectedException($"The state of {path} takes more than {MaxJsonBytes} bytes.");
     }
 
+    /// <summary>Like <see cref="ToJson"/>, and with the same charge, but keeps a result that is read in several parts.</summary>
+    public byte[] ToJsonCached(GrainClass grain, GrainPath path, ReadOnlyMemory<byte>? stored)
+    {
+        StateId id = new(path, Member: nameof(ToJson), FeedKey: "");
+        transaction.UseSchema(grain);
+        if (Recall(id, stored.GetValueOrDefault()) is { Bytes: { } known })
+            return known;
+        var json = ToJson(grain, path, stored);
+        if (json.Length > PartBytes)
+            Keep(id, stored.GetValueOrDefault(), new(json));
+        return json;
+    }
+
     /// <summary>Converts a grain's fields, a state or a collection entry. A failure is returned, and not thrown.</summary>
     public FeedValue ToFeed(ValueSource source, GrainPath path, ReadOnlyMemory<byte> stored)
     {
@@ -112,18 +125,13 @@ internal sealed class StateView(GrainTransaction transaction, string call)
     public FeedValue ToFeedCached(ValueSource source, ValueLocation location, ReadOnlyMemory<byte> stored)
     {
         var id = IdOf(source, location.Text);
-        if (transaction.DecodedStates.Find(id, stored) is Conversion known && known.Members == transaction.Members)
-        {
-            _steps = known.Steps;
-            ChargeReader();
-            return known.Value;
-        }
-
+        if (Recall(id, stored) is { } known)
+            return known;
         var value = ToFeed(source, location.Grain, stored);
         if (value.Bytes is not { Length: > PartBytes } bytes)
             return value;
         value = value with { Digest = Digest.Of(bytes).ToHex() };
-        transaction.DecodedStates.Add(id, stored, new Conversion(transaction.Members, value, _steps), bytes.Length);
+        Keep(id, stored, value);
         return value;
     }
 
@@ -139,6 +147,23 @@ internal sealed class StateView(GrainTransaction transaction, string call)
 
     private static byte[] Summarize(ReadOnlyMemory<byte> header) =>
         StoredRecords.Encode(new CollectionSummary(CollectionHeader.Parse(header).Count));
+
+    private FeedValue? Recall(StateId id, ReadOnlyMemory<byte> stored)
+    {
+        if (transaction.DecodedStates.Find(id, stored) is not Conversion known || known.Members != transaction.Members)
+            return null;
+        _steps = known.Steps;
+        ChargeReader();
+        return known.Value;
+    }
+
+    private void Keep(StateId id, ReadOnlyMemory<byte> stored, FeedValue value) =>
+        transaction.DecodedStates.Add(
+            id,
+            stored,
+            new Conversion(transaction.Members, value, _steps),
+            value.Bytes!.Length
+        );
 
     private void Begin(GrainClass grain, GrainPath path)
     {

@@ -73,11 +73,35 @@ internal static class StatesApi
     {
         var page = await (
             caller.IsOperator
-                ? GrainStates.CompleteAsync(caller.Inspect(query).Deserialize<StatePage>(ServiceJson.Options)!, key =>
-                    GetAsync(caller, grain, key, cancelled)
-                )
+                ? InspectAsync(caller, grain, query, cancelled)
                 : new GrainClient(caller.Client).ReadStatesAsync(grain, query, cancelled)
         );
         return TypedResults.Json(JsonSerializer.SerializeToElement(page, GrainClient.Json));
+    }
+
+    /// <summary>The replica gives only the keys. Their states are converted together, from a copy of the records.</summary>
+    private static Task<StatePage> InspectAsync(
+        GrainCaller caller,
+        string grain,
+        GrainCall query,
+        CancellationToken cancelled
+    )
+    {
+        var page = caller.Inspect(query).Deserialize<StatePage>(ServiceJson.Options)!;
+        if (page.Grains.Count == 0)
+            return Task.FromResult(page);
+        var states = caller
+            .Inspect(GrainCall.ListStates(grain, after: null, page.Grains.Count, isOfCopy: true), grains =>
+                grains.CopyRecords(grain, page.Grains.Select(static entry => entry.Key))
+            )
+            .Deserialize<StatePage>(ServiceJson.Options)!
+            .Grains.ToDictionary(static entry => entry.Key);
+        return GrainStates.CompleteAsync(
+            page with
+            {
+                Grains = [.. page.Grains.Select(entry => states.GetValueOrDefault(entry.Key, entry))],
+            },
+            key => GetAsync(caller, grain, key, cancelled)
+        );
     }
 }

@@ -43,10 +43,10 @@ public sealed class SharedRequestTests
     }
 
     [Fact]
-    public void A_read_is_charged_for_loading_decoding_and_comparing_its_state()
+    public void A_read_is_charged_for_loading_and_decoding_a_large_state()
     {
         const int Bytes = 4_000_000;
-        const int Expected = (Bytes / GrainPrices.RowBytesPerStep) + (2 * Bytes / GrainPrices.EncodedBytesPerStep);
+        const int Expected = (Bytes / GrainPrices.RowBytesPerStep) + (Bytes / GrainPrices.EncodedBytesPerStep);
         const int MaxFixedSteps = 1500; // the operation, the activation and the method
         _service.Apply(ExecutedGrains.CallOf<UnboundedGrain>(nameof(IUnboundedGrain.Grow), Bytes).Encode(), default);
 

@@ -68,6 +68,29 @@ public sealed class DecodedStateCacheTests
         Assert.Equal(Lines(50), Load(_cache, stored).Lines);
     }
 
+    [Fact]
+    public void A_large_state_is_cached_and_a_read_costs_the_same_with_any_cache()
+    {
+        var stored = _cache.Write(Id, Codec, Lines(25_000), new());
+        Assert.True(_cache.Bytes > ValueCopier.MaxBytes);
+        var decoding = new DecodedStateCache();
+
+        Assert.Single(new[] { _cache, decoding, decoding }.Select(Read).Distinct());
+
+        (int, long) Read(DecodedStateCache cache)
+        {
+            var budget = new CallBudget();
+            cache.BeginTransaction();
+            GrainMeter.Use(budget);
+            var lines = (List<Line>)cache.ReadWithSnapshot(Id, Codec, stored, Reader, target: null, out var snapshot)!;
+            GrainMeter.Use(null);
+            Assert.True(snapshot!.Value.Matches(lines, "The state"));
+            lines[^1].Price++;
+            Assert.False(snapshot.Value.Matches(lines, "The state"));
+            return (budget.Steps, budget.Bytes);
+        }
+    }
+
     [Theory]
     [InlineData(typeof(KeyValuePair<(int, string), OlderLine>), false)]
     [InlineData(typeof(ImmutableArray<OlderLine>), false)]

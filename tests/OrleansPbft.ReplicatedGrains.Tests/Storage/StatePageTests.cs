@@ -56,6 +56,19 @@ public sealed class StatePageTests
         await Assert.ThrowsAsync<UnauthorizedAccessException>(() => _tester.ListStatesAsync<IDeed>(null, 9, Cancelled));
     }
 
+    [Fact]
+    public async Task A_large_state_is_read_anew_after_each_change()
+    {
+        var deed = _tester.GetGrain<IDeed>("a");
+        _tester.SignInAs("ada");
+
+        foreach (var letter in "aaba")
+        {
+            await deed.Issue("ada", letter, 300_000);
+            Assert.Equal(new(letter, 300_000), TextOf((await _tester.GetStateAsync<IDeed>("a", Cancelled))!.Value));
+        }
+    }
+
     [Theory]
     [Trait("Category", "Long")]
     [InlineData('x')]
