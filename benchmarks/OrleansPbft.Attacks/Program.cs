@@ -34,6 +34,7 @@ var port = new Option<int>("--port")
     Description = "The first of 8 ports on loopback, for a new federation.",
     DefaultValueFactory = _ => 23400,
 };
+var large = new Option<bool>("--large-batches") { Description = "Use the options for distant members." };
 var command = new RootCommand(
     "Measures what one faulty replica, client or stranger costs the honest callers of a federation."
 )
@@ -44,6 +45,7 @@ var command = new RootCommand(
     seconds,
     callers,
     port,
+    large,
 };
 command.SetAction(async parsed =>
 {
@@ -60,7 +62,11 @@ command.SetAction(async parsed =>
         return 0;
     }
 
-    await using var federation = new AttackedFederation(parsed.GetValue(folder), parsed.GetValue(port));
+    await using var federation = new AttackedFederation(
+        parsed.GetValue(folder),
+        parsed.GetValue(port),
+        parsed.GetValue(large)
+    );
     await federation.StartAsync();
     using var honest = new ChildProcess(
         Path.Combine(federation.Root, "callers.log"),

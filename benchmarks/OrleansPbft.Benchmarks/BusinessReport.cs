@@ -198,12 +198,20 @@ internal sealed class BusinessReport : IDisposable
     private void PrintCosts()
     {
         Console.WriteLine("\nWhat one call costs an average replica, in this checkout and the baseline:");
-        MarkdownTable.PrintHead("work", "processor time, µs", "bytes sent", "bytes to disk", "and the client, µs");
+        MarkdownTable.PrintHead(
+            "work",
+            "processor time, µs",
+            "serial, at the busiest",
+            "bytes sent",
+            "bytes to disk",
+            "and the client, µs"
+        );
         foreach (var (title, current, baseline, _) in _results)
         {
             MarkdownTable.PrintRow(
                 title,
                 Cell([current, baseline], static median => $"{1e6 * median.ProcessorTime:N0}"),
+                Cell([current, baseline], static median => $"{1e6 * median.SerialTime:N0}"),
                 Cell([current, baseline], static median => $"{median.SentBytes:N0}"),
                 Cell([current, baseline], static median => $"{median.WrittenBytes:N0}"),
                 Cell([current, baseline], static median => $"{1e6 * median.ClientTime:N0}")

@@ -72,21 +72,37 @@ internal static partial class Commands
 
     private static Command Distance()
     {
-        var delays = Optional<int[]>("--delays", "The one-way delays between any two processes, in ms.", [0, 40, 100]);
+        var kinds = new Argument<WorkloadKind[]>("work")
+        {
+            Description = "Pay, Transfer or both.",
+            HelpName = "work",
+            DefaultValueFactory = _ => [WorkloadKind.Pay, WorkloadKind.Transfer],
+        };
+        kinds.AcceptOnlyFromAmong(nameof(WorkloadKind.Pay), nameof(WorkloadKind.Transfer));
+        var delays = Optional<int[]>("--delays", "The one-way delays between any two processes, in ms.", [0, 40]);
         delays.AllowMultipleArgumentsPerToken = true;
-        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [1, 64, 512, 2048, 8192]);
+        var callers = PositiveList("--callers", "The numbers of concurrent callers.", [512, 8192]);
+        var large = new Option<bool>("--large-batches") { Description = "Use the options for distant members." };
+        var file = new Option<string>("--delay-file")
+        {
+            Description = "Use no proxies, and write each delay into this file.",
+        };
         var schedule = new ScheduleOptions(rounds: 3);
-        return Define(
+        var command = Define(
             "distance",
-            "Rates and latencies of payments, against the distance between the members.",
-            [delays, callers, schedule.RoundCount, .. schedule.Common],
+            "Rates, latencies and the limits of batches, against the distance between the members.",
+            [delays, callers, large, file, schedule.RoundCount, .. schedule.Common],
             parsed =>
-                DeployedReport.MeasureDistanceAsync(
+                new DistanceReport(
                     schedule.Read(parsed, Features.Ledger | Features.CallIds),
                     parsed.GetRequiredValue(delays),
-                    parsed.GetRequiredValue(callers)
-                )
+                    parsed.GetRequiredValue(callers),
+                    parsed.GetValue(large),
+                    parsed.GetValue(file)
+                ).RunAsync(parsed.GetRequiredValue(kinds))
         );
+        command.Add(kinds);
+        return command;
     }
 
     private static BusinessRow[] ParseRows(ArgumentResult result)

@@ -154,7 +154,7 @@ internal static partial class Commands
         var scale = Entries([1_000_000, 3_000_000, 10_000_000, 20_000_000]);
         return new("storage", "What a large state on disk costs.")
         {
-            Define("etcd", "A federation of four, compared with etcd. Draws docs/images/size.svg.", [etcd], parsed =>
+            Define("etcd", "A federation of four, compared with etcd. Draws artifacts/size.svg.", [etcd], parsed =>
                 StorageReport.CompareWithEtcdAsync(parsed.GetRequiredValue(etcd))
             ),
             Define("compare", "A federation of four, compared with the baseline.", [compare], parsed =>

@@ -42,45 +42,6 @@ internal static class DeployedReport
         static string Format(Measurement calls) => $"{1000 * calls.Median:N0}, {1000 * calls.P99:N0}";
     }
 
-    /// <summary>Measures each number of callers at each distance, and payments that arrive at random times.</summary>
-    /// <param name="delays">The one-way delays between any two processes, in ms.</param>
-    public static async Task MeasureDistanceAsync(Schedule schedule, int[] delays, int[] callerCounts)
-    {
-        using var cluster = new BusinessCluster(Checkout.Current, 7600, hasProxies: true);
-        await cluster.StartAsync(BusinessCluster.DeployedLedgerMiB);
-        await cluster.PrepareAsync(schedule.Payments, schedule.WarmUp);
-
-        Workload[] loads =
-        [
-            .. callerCounts.Select(callers => schedule.Payments with { Callers = callers }),
-            schedule.Payments with
-            {
-                Rate = TargetReport.RandomRate,
-            },
-        ];
-        MarkdownTable.PrintHead("delay, ms", "load", "payments a second", "median, ms", "p99, ms");
-        foreach (var delay in delays)
-        {
-            cluster.Silos.SetDelay(TimeSpan.FromMilliseconds(delay));
-            var rounds = await Turns.TakeAsync(loads, schedule.Rounds, load =>
-                cluster.Load.MeasureAsync(load, untilSettled: true)
-            );
-            foreach (var load in loads)
-            {
-                var median = Measurement.MedianOf(rounds[load]);
-                MarkdownTable.PrintRow(
-                    $"{delay}",
-                    load.Rate > 0 ? "at random times" : $"{load.Callers:N0} callers",
-                    $"{median.Rate:N0}",
-                    $"{1000 * median.Median:N0}",
-                    $"{1000 * median.P99:N0}"
-                );
-            }
-        }
-
-        await cluster.AuditAsync();
-    }
-
     /// <summary>
     /// Runs all rounds without a rest, and compares their last sixth with their first. Throws unless ids have expired
     /// and the ledger was pruned.

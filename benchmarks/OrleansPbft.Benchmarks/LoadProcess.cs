@@ -35,6 +35,7 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         var time = ReadProcessorTime();
         var clientTime = process.TotalProcessorTime;
         var switches = ReadThreads(SwitchesOf);
+        var serial = ReadThreads(SerialNanosecondsOf);
         var sent = ReadLoopbackBytes();
         var written = ReadWrittenBytes();
         var measured = await (warmingUp ?? RunAsync(workload));
@@ -45,6 +46,7 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
         {
             ProcessorTime = (ReadProcessorTime() - time) / calls,
             ClientTime = (process.TotalProcessorTime - clientTime).TotalSeconds / calls,
+            SerialTime = GrowthSince(serial, SerialNanosecondsOf).Max() / 1e9 / calls,
             Switches = GrowthSince(switches, SwitchesOf).Sum() / calls,
             SentBytes = (ReadLoopbackBytes() - sent) / calls / servers.Count(),
             WrittenBytes = (ReadWrittenBytes() - written) / calls,
@@ -88,8 +90,16 @@ internal sealed class LoadProcess(Process process, IEnumerable<Process> servers)
             .Where(static line => line.Contains("ctxt_switches:", StringComparison.Ordinal))
             .Sum(static line => long.Parse(line.Split(':')[1], CultureInfo.InvariantCulture));
 
+    private static long SerialNanosecondsOf(string thread) =>
+        File.ReadAllText($"{thread}/comm") is "pbft node\n" or "pbft grains\n"
+            ? long.Parse(File.ReadAllText($"{thread}/schedstat").Split(' ')[0], CultureInfo.InvariantCulture)
+            : 0;
+
+    /// <summary>Returns by how much a counter of its threads has grown in each server.</summary>
     private IEnumerable<long> GrowthSince(Dictionary<string, long> before, Func<string, long> readCounter) =>
-        ReadThreads(readCounter).Select(thread => thread.Value - before.GetValueOrDefault(thread.Key));
+        from thread in ReadThreads(readCounter)
+        group thread.Value - before.GetValueOrDefault(thread.Key) by Path.GetDirectoryName(thread.Key) into server
+        select server.Sum();
 
     /// <summary>
     /// Reads a counter from each server thread's folder in /proc. Linux drops a thread's counters when the thread ends,

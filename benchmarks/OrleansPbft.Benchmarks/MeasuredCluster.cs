@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Net.Http.Json;
 using System.Text.Json;
+using System.Text.RegularExpressions;
 using OrleansPbft.Admin;
 using OrleansPbft.Tests;
 
@@ -48,6 +49,9 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
 
     /// <summary>True to connect the processes through proxies, so that <see cref="SetDelay"/> can delay them.</summary>
     public bool HasProxies { get; init; }
+
+    /// <summary>True to serve the metrics that <see cref="CountBatchesAsync"/> reads.</summary>
+    public bool HasMetrics { get; set; }
 
     public LoadProcess Load =>
         _load ??= new(_workspace.Start((Grains ?? _checkout.Load).Command(Target)), Silos)
@@ -124,6 +128,27 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
             .GetProperty("health")
             .GetProperty("storage")
             .Deserialize<StateStorageDocument>(JsonSerializerOptions.Web)!;
+
+    /// <summary>Counts the batches so far: "all" of them, and those that each limit has ended, at all primaries.</summary>
+    public async Task<Dictionary<string, double>> CountBatchesAsync()
+    {
+        Dictionary<string, double> counts = new() { ["all"] = await ExecutedAsync(0) ?? 0 };
+        for (var replica = 0; replica < _replicas; replica++)
+        {
+            var text = await _http.GetStringAsync($"{MonitoringOf(replica)}/metrics");
+            foreach (
+                Match full in Regex.Matches(
+                    text,
+                    @"^pbft_batches_full.*reason=""(\w+)"".*} (\d+)",
+                    RegexOptions.Multiline
+                )
+            )
+                counts[full.Groups[1].Value] =
+                    counts.GetValueOrDefault(full.Groups[1].Value) + double.Parse(full.Groups[2].Value);
+        }
+
+        return counts;
+    }
 
     public async Task<int> FindPrimaryAsync()
     {
@@ -222,6 +247,7 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         string[] local = [$"--Pbft:Replicas={_replicas}", $"--Urls=http://{EndpointOf(0).Authority}"];
         return Kind switch
         {
+            _ when HasMetrics => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
             _ when !IsLocal => base.ArgumentsOf(replica),
             ClusterKind.LocalInMemory when _checkout == Checkout.Baseline => local, // the default of rc.4
             ClusterKind.LocalInMemory => [.. local, "--Pbft:JournalDirectory=:memory:"],
@@ -262,6 +288,8 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
                 return bytesOf(silo) / 1048576.0;
             }),
         ];
+
+    private string MonitoringOf(int replica) => $"http://127.0.0.1:{PortOf(replica) + (PortsInRange / 2)}";
 
     private string LogOf(int replica) => Path.Combine(FolderOf(replica), "silo.log");
 

@@ -79,7 +79,7 @@ internal static class StorageReport
         }
 
         if (points.Count > 1)
-            Plots.DrawThroughput("docs/images/size.svg", points, version);
+            Plots.DrawThroughput("artifacts/size.svg", points, version);
 
         static void Print(string keys, Measurement ours, Measurement? theirs) =>
             Console.WriteLine(

@@ -19,6 +19,12 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
     /// <summary>The processor time of an average server process for each call, in seconds; 0 if not measured.</summary>
     public double ProcessorTime { get; init; }
 
+    /// <summary>
+    /// The processor time of the busiest server's node thread and grain thread for each call, in seconds. A primary uses
+    /// them in turns, so more cores cannot shorten this time.
+    /// </summary>
+    public double SerialTime { get; init; }
+
     /// <summary>The processor time of the load process for each call, in seconds; 0 if not measured.</summary>
     public double ClientTime { get; init; }
 
@@ -65,6 +71,7 @@ internal sealed record Measurement(double Rate, double Median, double P99, doubl
             Others = rounds.First().Others is null ? null : MedianOf([.. rounds.Select(static round => round.Others!)]),
             CatchUp = MedianOf(rounds.Select(static round => round.CatchUp)),
             ProcessorTime = MedianOf(rounds.Select(static round => round.ProcessorTime)),
+            SerialTime = MedianOf(rounds.Select(static round => round.SerialTime)),
             ClientTime = MedianOf(rounds.Select(static round => round.ClientTime)),
             SentBytes = MedianOf(rounds.Select(static round => round.SentBytes)),
             Switches = MedianOf(rounds.Select(static round => round.Switches)),

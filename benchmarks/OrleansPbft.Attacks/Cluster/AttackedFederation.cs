@@ -10,7 +10,8 @@ namespace OrleansPbft.Attacks;
 
 /// <summary>Four silos with default options, grains, a filled key-value store and a ledger, and the attacker's keys.</summary>
 /// <param name="keptFolder">Null for a temporary folder.</param>
-internal sealed class AttackedFederation(string? keptFolder, int port)
+/// <param name="hasLargeBatches">True for the options that the manual advises for distant members.</param>
+internal sealed class AttackedFederation(string? keptFolder, int port, bool hasLargeBatches = false)
     : FederationRig<ChildProcess>(
         Directory.CreateDirectory(keptFolder ?? Path.Combine("artifacts", $"attacks-{Guid.NewGuid():N}")).FullName,
         Replicas,
@@ -21,6 +22,8 @@ internal sealed class AttackedFederation(string? keptFolder, int port)
 {
     public const int Replicas = 4;
     public const int FaultyReplica = Replicas - 1;
+
+    private static readonly ProtocolOptions Defaults = new() { Cluster = new(Replicas) };
 
     private readonly HashSet<Delegate> _prepared = [];
     private EpochFollower? _connection;
@@ -56,6 +59,8 @@ internal sealed class AttackedFederation(string? keptFolder, int port)
             await CreateKeysAsync(
                 $"--service={GrainCall.Service},{KeyValueAttacks.Service}",
                 "--option=LedgerMiB=1024",
+                $"--option=MaxBatchBytes={(hasLargeBatches ? ProtocolOptions.DistantBatchBytes : Defaults.MaxBatchBytes)}",
+                $"--option=MaxBatchSize={(hasLargeBatches ? ProtocolOptions.DistantBatchSize : Defaults.MaxBatchSize)}",
                 "--role-authority",
                 $"domain={GrainAttacks.OwnDomain} member={FaultyMember} keys={AttackerKey.ClientId} roles={string.Join(',', GrainAttacks.Roles)}"
             );
