@@ -1,5 +1,5 @@
-# A tag such as v1.2.3 makes the packages of that version. They go to nuget.org only if the environment `nuget` has the
-# secret NUGET_API_KEY. Give that environment required reviewers, and allow only tags to use it.
+# A tag such as v1.2.3 makes the packages, if Directory.Build.props has that version. They go to nuget.org only if the
+# environment `nuget` has the secret NUGET_API_KEY. Give it required reviewers, and allow only tags to use it.
 name: packages
 
 on:
@@ -22,11 +22,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the version comes from the tags
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
+      - name: The tag names the version
+        run: test "$GITHUB_REF_NAME" = "v$(dotnet msbuild client -getProperty:Version)"
       - run: dotnet pack -o artifacts/packages -p:AllPlatforms=true
       - name: No download of the console has more than 36 MB
         run: test -z "$(find artifacts/packages -name 'OrleansPbft.Console.*' -size +36000000c)"

@@ -9,4 +9,4 @@ images:
   # Put your registry and version here.
   - name: orleanspbft
     newName: registry.example/orleanspbft
-    newTag: 1.0.0-rc.5
+    newTag: 1.0.0
