@@ -93,8 +93,16 @@ public sealed class StoredFormTests
             .Select(static part => part.Codec)
             .OfType<IObjectCodec>();
 
+        const string OfAllWork = "grain key name due origin postponements waitingSince hold";
+        Assert.Contains($"`{OfAllWork}`", page);
         Assert.All(codecs.Where(static codec => !codec.Type.IsAbstract), codec =>
-            Assert.Contains($"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`", page)
+            Assert.Contains(
+                $"`{string.Join(' ', codec.Members.Members.Select(static member => member.Name))}`".Replace(
+                    $"{OfAllWork} ",
+                    ""
+                ),
+                page
+            )
         );
     }
 
