@@ -27,6 +27,23 @@ public sealed class MemoryBudgetTests
     }
 
     [Fact]
+    public void The_guide_gives_the_memory_for_distant_members()
+    {
+        var options = Defaults with
+        {
+            MaxBatchBytes = ProtocolOptions.DistantBatchBytes,
+            MaxBatchSize = ProtocolOptions.DistantBatchSize,
+        };
+        var budget = new MemoryBudget(options, new(), (long)new PbftOptions().StateCacheMiB << 20);
+
+        Assert.Contains(
+            $"{(budget.LimitBytes >> 30) + 1} GiB of memory",
+            Read("docs/guides/sizing.md"),
+            StringComparison.Ordinal
+        );
+    }
+
+    [Fact]
     public void The_reference_lists_every_part()
     {
         var rows = Budget
