@@ -66,7 +66,8 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         }
 
         // Wait before counting, so that a request which gives up meanwhile cannot hide its repetitions.
-        var isShared = context.GetEndpoint()?.Metadata.Contains(Frequent) == true && IsBusy(token);
+        // The header with the user is free text, which could pass for further requests of a shared entry.
+        var isShared = user is "" && context.GetEndpoint()?.Metadata.Contains(Frequent) == true && IsBusy(token);
         var overhead = isShared ? SharedEntries.CharsPerRequest : (mayChange ? 2 : 1) * CharsPerEntry;
         if (Reserve(token, overhead + what.Length, MaxWait) is not { } wait)
         {

@@ -159,6 +159,24 @@ public sealed class OperatorLogTests : IDisposable
     }
 
     [Fact]
+    public async Task A_header_cannot_add_a_request_to_a_shared_entry()
+    {
+        for (var i = 0; i < 1.5 * OperatorLog.CharsPerSecond / 7000; i++)
+            await SendAsync(Request(Ada, $"GET /{i}{new string('a', 7000)}"));
+        var forged = Request(Ada, "GET /a", OperatorLog.Frequent);
+        forged.Request.Headers[GrainCaller.Header] = "x, DELETE /b";
+
+        var sent = Task.WhenAll(SendAsync(Request(Ada, "GET /c", OperatorLog.Frequent)), SendAsync(forged));
+        _time.Advance(TimeSpan.FromSeconds(1));
+        await sent;
+
+        Assert.Equal(
+            ["Request 7 of ada from 192.0.2.1: GET /a for x, DELETE /b", "Requests of ada from 192.0.2.1: GET /c"],
+            TakeLines()[^2..].Order(StringComparer.Ordinal)
+        );
+    }
+
+    [Fact]
     public async Task Padding_hides_no_part_of_a_read()
     {
         foreach (var prefix in (string[])["one", "two"])
