@@ -25,6 +25,7 @@ internal sealed class ChangedRows
     private readonly SortedSet<Row> _sorted = new(Row.ByKey);
     private readonly List<Row>?[] _unsorted = new List<Row>[KeyBuckets.Count];
     private int _unsortedCount;
+    private long _sorts; // even adding a key that the set has invalidates its enumerators
 
     public IEnumerable<RowChange> All => _rows.Select(static pair => new RowChange(pair.Key, pair.Value));
 
@@ -43,7 +44,7 @@ internal sealed class ChangedRows
             if (earlier.IsRemoval != after.IsRemoval && FindFirst(after) is { IsRemoval: true } first)
             {
                 if (after.IsRemoval)
-                    _sorted.Remove(first);
+                    _sorts += _sorted.Remove(first) ? 1 : 0;
                 else
                     SortLater(first);
             }
@@ -87,6 +88,7 @@ internal sealed class ChangedRows
         if (_unsortedCount == MaxUnsorted)
         {
             _sorted.Add(first);
+            _sorts++;
             return;
         }
 
@@ -97,9 +99,9 @@ internal sealed class ChangedRows
     private IEnumerable<Row> Scan(KeyRange keys, bool isDescending)
     {
         // Another scan may sort further buckets meanwhile. That invalidates the enumerator, so this scan seeks again.
-        for (var known = 0; known != _sorted.Count; )
+        for (var known = -1L; known != _sorts && _sorted.Count > 0; )
         {
-            known = _sorted.Count;
+            known = _sorts;
             var first = Row.Removal(keys.From);
             var last = keys.To is null ? _sorted.Max : Row.Removal(keys.To);
             if (Row.ByKey.Compare(first, last) > 0)
@@ -109,7 +111,7 @@ internal sealed class ChangedRows
             {
                 if (keys.IsBelowEnd(row.KeySpan))
                     yield return _rows[row];
-                if (known == _sorted.Count)
+                if (known == _sorts)
                     continue;
                 keys = isDescending ? keys.Below(row.Key.ToArray()) : keys.AtLeast(KeyRange.After(row.KeySpan));
                 break;
@@ -130,6 +132,7 @@ internal sealed class ChangedRows
             }
 
             _unsortedCount -= rows.Count;
+            _sorts++;
             _unsorted[i] = null;
         }
     }
