@@ -58,7 +58,7 @@ internal sealed class BenchRun(ClusterTarget target, BenchOptions options, Conso
             .SelectMany(client => Enumerable.Repeat(client, options.Concurrency))
             .Select((client, index) => new BenchClient(client, new(options, index), _time));
         var loops = new ClosedLoops([.. callers], io);
-        await loops.OpenAsync(cancellationToken);
+        await loops.OpenAsync(options.Concurrency, cancellationToken);
         var gate = BenchGate.For(options.Warmup, _time);
         return (loops, await loops.RunAsync(new("warming up", options.Warmup, null), gate, cancellationToken));
     }

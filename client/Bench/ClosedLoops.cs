@@ -6,10 +6,10 @@ internal sealed class ClosedLoops(BenchClient[] loops, ConsoleIo io)
     /// <summary>How many clients connect at a time.</summary>
     private const int OpenedAtOnce = 32;
 
-    /// <summary>Connects all callers.</summary>
-    public Task OpenAsync(CancellationToken cancellationToken) =>
+    /// <summary>Connects each client through its first caller. At a distance, thousands of callers would take a minute.</summary>
+    public Task OpenAsync(int callersPerClient, CancellationToken cancellationToken) =>
         Parallel.ForEachAsync(
-            loops,
+            loops.Where((_, index) => index % callersPerClient == 0),
             new ParallelOptions { MaxDegreeOfParallelism = OpenedAtOnce, CancellationToken = cancellationToken },
             static async (loop, cancelled) => await loop.OpenAsync(cancelled)
         );
