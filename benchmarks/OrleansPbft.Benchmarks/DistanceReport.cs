@@ -1,5 +1,3 @@
-using OrleansPbft.Core;
-
 namespace OrleansPbft.Benchmarks;
 
 /// <summary>Measures what the distance between members costs, and counts what ends the batches.</summary>

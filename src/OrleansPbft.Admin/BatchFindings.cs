@@ -24,7 +24,7 @@ internal static class BatchFindings
             Invariant(
                 $"Most batches are full, and each round of votes takes at least {1000 * seconds:F0} ms. So the distance between the members, or a slow disk, limits the calls a second."
             ),
-            $"Larger batches need more memory and disk (see 'pbft docs sizing members-that-are-far-apart'). If all members have those, run 'pbft members propose --option MaxBatchBytes={ProtocolOptions.DistantBatchBytes} --option MaxBatchSize={ProtocolOptions.DistantBatchSize}'."
+            $"Larger batches need more memory and disk (see 'pbft docs sizing members-that-are-far-apart'). If all members have those, run 'pbft --config MEMBER-FOLDER members propose --option MaxBatchBytes={ProtocolOptions.DistantBatchBytes} --option MaxBatchSize={ProtocolOptions.DistantBatchSize}', and let the others approve."
         );
     }
 }

@@ -20,7 +20,7 @@ public sealed class Seat : ReplicatedGrain, ISeat, IRemindable
         return RegisterOrUpdateReminder("release", TimeSpan.FromMinutes(15), Timeout.InfiniteTimeSpan);
     }
 
-    public Task ReceiveReminder(string name, TickStatus status)
+    public Task ReceiveReminder(string reminderName, TickStatus status)
     {
         _guest = null;
         return Task.CompletedTask;
