@@ -209,12 +209,25 @@ internal static class Blake3Xof
                 ? Avx2.Shuffle(value.AsVector256().AsByte(), RotatedBy16).AsUInt32().AsVector()
             : (value >> bits) | (value << (32 - bits));
 
-        // A rotation by whole bytes is one shuffle, in place of two shifts and an or.
-        private static Vector256<byte> RotatedBy8 =>
-            Vector256.Create(0x0407060500030201, 0x0C0F0E0D080B0A09, 0x0407060500030201, 0x0C0F0E0D080B0A09).AsByte();
+        // A rotation by whole bytes is one shuffle, in place of two shifts and an or. Without the attributes,
+        // the JIT runs out of its budget for inlining, and each call spills all vectors.
+        private static Vector256<byte> RotatedBy8
+        {
+            [MethodImpl(MethodImplOptions.AggressiveInlining)]
+            get =>
+                Vector256
+                    .Create(0x0407060500030201, 0x0C0F0E0D080B0A09, 0x0407060500030201, 0x0C0F0E0D080B0A09)
+                    .AsByte();
+        }
 
-        private static Vector256<byte> RotatedBy16 =>
-            Vector256.Create(0x0504070601000302, 0x0D0C0F0E09080B0A, 0x0504070601000302, 0x0D0C0F0E09080B0A).AsByte();
+        private static Vector256<byte> RotatedBy16
+        {
+            [MethodImpl(MethodImplOptions.AggressiveInlining)]
+            get =>
+                Vector256
+                    .Create(0x0504070601000302, 0x0D0C0F0E09080B0A, 0x0504070601000302, 0x0D0C0F0E09080B0A)
+                    .AsByte();
+        }
     }
 
     /// <summary>16 blocks at a time, with AVX-512. The portable vector has only eight lanes there.</summary>
