@@ -23,7 +23,7 @@ internal static class TableScenarios
             service,
             new(Index: 0, Count: 1, MaxCalls: 1),
             buffer.Tables[1],
-            static (_, _) => { }
+            static (_, _, _) => { }
         );
         var job = new ReadJob(sandbox, [new(client: default, number: 1, [new byte[1]], envelope: default)]);
         var table = buffer.Tables[1];
