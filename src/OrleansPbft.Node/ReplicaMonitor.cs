@@ -29,7 +29,7 @@ internal sealed class ReplicaMonitor(
     private readonly RejectCounter _rejects = new();
     private readonly RecentCallProblems _callProblems = new();
     private readonly HealthTracker _health = new(context.Replica, context.Options, context.Clock);
-    private readonly BatchFill _batches = new(context.Options);
+    private readonly FullBatchTracker _batches = new(context.Options);
     private readonly PeerProgress _peers = new(context.Options.Cluster.Replicas);
     private readonly LongestIteration _longestIteration = new(context.Replica, resources.Log);
     private readonly long[] _ignored = new long[IgnoreNames.Length];

@@ -167,11 +167,8 @@ internal sealed class ReplicatedGrainService(
     /// <exception cref="OperationRejectedException">There is no such class, or the key does not fit it.</exception>
     public ReplicatedGrainService CopyRecord(GrainPath grain)
     {
-        var path = classes.Resolve(grain).Path;
-        var copy = new ReplicatedGrainService(classes) { Members = Members };
-        if (Values.FindBytes($"{path}") is { } record)
-            copy.Values.PutBytes($"{path}", record.Span);
-        _ = new WorkStore(Values).FindWorkOf(path, copy.Values);
+        var copy = CopyRecords(grain.Name, [grain.Key]);
+        _ = new WorkStore(Values).FindWorkOf(classes.Resolve(grain).Path, copy.Values);
         return copy;
     }
 

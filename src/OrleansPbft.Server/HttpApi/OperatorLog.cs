@@ -26,7 +26,7 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
     private static readonly TimeSpan Burst = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan MaxWait = TimeSpan.FromSeconds(5);
 
-    private readonly SharedEntries _shared = new(time, log);
+    private readonly RequestLogBatcher _shared = new(time, log);
     private readonly Dictionary<(string Name, string Origin, string Request), long> _repetitions = []; // its own lock
 
     // Separate limiters, so that a stranger's flood cannot hide the misuse of a known token.
@@ -68,7 +68,7 @@ internal sealed class OperatorLog(HttpAccess access, TimeProvider time, ILogger<
         // Wait before counting, so that a request which gives up meanwhile cannot hide its repetitions.
         // The header with the user is free text, which could pass for further requests of a shared entry.
         var isShared = user is "" && context.GetEndpoint()?.Metadata.Contains(Frequent) == true && IsBusy(token);
-        var overhead = isShared ? SharedEntries.CharsPerRequest : (mayChange ? 2 : 1) * CharsPerEntry;
+        var overhead = isShared ? RequestLogBatcher.CharsPerRequest : (mayChange ? 2 : 1) * CharsPerEntry;
         if (Reserve(token, overhead + what.Length, MaxWait) is not { } wait)
         {
             context.Response.Headers.RetryAfter = "5";

@@ -6,7 +6,7 @@ namespace OrleansPbft.Node;
 /// Watches the batches that a replica proposes, to tell whether larger ones would help. One thread reports, and any may
 /// read.
 /// </summary>
-internal sealed class BatchFill(ProtocolOptions options)
+internal sealed class FullBatchTracker(ProtocolOptions options)
 {
     /// <summary>How many batches make one sample.</summary>
     private const int Batches = 16;

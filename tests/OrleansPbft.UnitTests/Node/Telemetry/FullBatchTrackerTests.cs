@@ -4,7 +4,7 @@ using OrleansPbft.Core.Tests;
 namespace OrleansPbft.Node.Tests;
 
 /// <summary>A replica tells how long its votes take only if larger batches would help.</summary>
-public sealed class BatchFillTests
+public sealed class FullBatchTrackerTests
 {
     [Theory]
     [InlineData(nameof(BatchLimit.Count), 8, false, 0.04)]
@@ -20,7 +20,9 @@ public sealed class BatchFillTests
     )
     {
         var options = new ProtocolOptions { Cluster = new(4) };
-        var fill = new BatchFill(areLarge ? options with { MaxBatchSize = ProtocolOptions.DistantBatchSize } : options);
+        var fill = new FullBatchTracker(
+            areLarge ? options with { MaxBatchSize = ProtocolOptions.DistantBatchSize } : options
+        );
         var now = Make.Noon;
 
         for (var sequence = 1; sequence <= 16; sequence++)

@@ -1,7 +1,7 @@
 namespace OrleansPbft.Server;
 
 /// <summary>Logs an operator's concurrent requests in one entry, as a group commit would. Thread-safe.</summary>
-internal sealed class SharedEntries(TimeProvider time, ILogger log)
+internal sealed class RequestLogBatcher(TimeProvider time, ILogger log)
 {
     /// <summary>What a request adds to an entry beside its own text.</summary>
     public const int CharsPerRequest = 2;
