@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Diagnostics;
 using System.Text;
 using System.Text.Json;
 using OrleansPbft.Client;
@@ -11,9 +10,6 @@ namespace OrleansPbft.ClientConsole.Commands;
 /// <summary>call: calls a replicated grain, or lists all of them.</summary>
 internal static class CallCommand
 {
-    /// <summary>The lines of a script share one description of the grains, but soon notice an upgrade.</summary>
-    private static readonly TimeSpan MaxAgeOfContracts = TimeSpan.FromMilliseconds(250);
-
     public static Command Create(CommandContext context)
     {
         var command = new Command("call", "Call a replicated grain.");
@@ -27,7 +23,6 @@ internal static class CallCommand
             "The call's id. A retry with the same id returns the first result or failure, by default for a day."
         );
         command.Add(context.Receipt.Option);
-        (IPbftClient? Client, long At) described = default;
         grain.CompletionSources.Add(_ => context.KnownGrains().Select(static contract => contract.Name));
         key.CompletionSources.Add(_ => context.Seen.Keys);
         method.CompletionSources.Add(line =>
@@ -53,13 +48,7 @@ internal static class CallCommand
         async Task<CommandOutput> CallAsync(ParseResult parse, CancellationToken cancelled)
         {
             var grains = await context.ConnectToGrainsAsync(parse, cancelled);
-            if (described.Client != grains.Client || Stopwatch.GetElapsedTime(described.At) > MaxAgeOfContracts)
-            {
-                context.Seen.Grains = await grains.DescribeAsync(cancelled);
-                described = (grains.Client, Stopwatch.GetTimestamp());
-            }
-
-            var known = context.Seen.Grains!;
+            var known = await context.DescribeAsync(grains, cancelled);
             if (parse.GetValue(grain) is not { } name)
                 return List(known);
             var called = Find(known, name, parse.GetValue(method));

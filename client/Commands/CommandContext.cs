@@ -9,6 +9,9 @@ namespace OrleansPbft.ClientConsole.Commands;
 internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
 {
     private static readonly TimeSpan CompletionTimeout = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan MaxAgeOfContracts = TimeSpan.FromMilliseconds(250);
+
+    private (IPbftClient? Client, long At) _described;
 
     // The WaitNotice of the running command, and the source that cancels it.
     private Task _notice = Task.CompletedTask;
@@ -78,6 +81,18 @@ internal sealed class CommandContext(ConsoleSession session, ConsoleIo io)
         return client.Cluster.Services.Contains(GrainCall.Service)
             ? new(client)
             : throw new UsageException("This cluster has no replicated grains. See 'pbft docs grains'.");
+    }
+
+    /// <summary>Describes the grains. The lines of a script share one description, but soon notice an upgrade.</summary>
+    public async Task<GrainContract[]> DescribeAsync(GrainClient grains, CancellationToken cancellationToken)
+    {
+        if (_described.Client != grains.Client || io.Time.GetElapsedTime(_described.At) > MaxAgeOfContracts)
+        {
+            Seen.Grains = await grains.DescribeAsync(cancellationToken);
+            _described = (grains.Client, io.Time.GetTimestamp());
+        }
+
+        return Seen.Grains!;
     }
 
     /// <summary>Ends the <see cref="WaitNotice"/>, for a command that continues after its first answer.</summary>
