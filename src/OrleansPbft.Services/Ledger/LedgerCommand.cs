@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Serialization;
 using OrleansPbft.Core;
@@ -17,6 +18,8 @@ internal abstract record LedgerCommand
     /// <exception cref="OperationRejectedException">The bytes are not a valid command.</exception>
     public static LedgerCommand Decode(ReadOnlySpan<byte> operation)
     {
+        if (ReadEntry.Recognize(operation) is { } entry)
+            return entry;
         try
         {
             return JsonSerializer.Deserialize(operation, LedgerJson.Default.LedgerCommand) ?? throw new JsonException();
@@ -44,7 +47,24 @@ internal sealed record ReadTiles(int? Level, long Offset, int Length) : LedgerCo
 /// <summary>
 /// Queries an <see cref="EntryPart"/> that contains the entry's body from an offset, truncated to fit in a reply.
 /// </summary>
-internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand;
+internal sealed record ReadEntry(long Index, int Offset) : LedgerCommand
+{
+    /// <summary>Reads the form in which a client asks for the start of an entry; null for any other bytes.</summary>
+    /// <remarks>An audit asks for each entry. The serializer would take a third of a replica's time for that.</remarks>
+    public static ReadEntry? Recognize(ReadOnlySpan<byte> operation)
+    {
+        var start = """{"$type":"entry","index":"""u8;
+        var end = ""","offset":0}"""u8;
+        return
+            operation.StartsWith(start)
+            && operation[start.Length..].EndsWith(end)
+            && operation[start.Length..^end.Length] is var digits and not [(byte)'0', _, ..]
+            && !digits.ContainsAnyExceptInRange((byte)'0', (byte)'9')
+            && long.TryParse(digits, CultureInfo.InvariantCulture, out var index)
+            ? new(index, Offset: 0)
+            : null;
+    }
+}
 
 /// <summary>Asks for the index of the entry of one operation of a batch. The result is null if none is retained.</summary>
 internal sealed record FindEntry(long Sequence, int Operation) : LedgerCommand;

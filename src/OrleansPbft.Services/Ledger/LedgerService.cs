@@ -43,6 +43,7 @@ internal sealed class LedgerService(
     private const int MaxAbridgedReasonBytes = 256;
 
     private readonly byte[][] _names = [.. names.Select(Encoding.UTF8.GetBytes)];
+    private readonly string[] _applicationNames = [.. names.Take(application.Length)];
     private readonly bool _hasGrains = application.Any(static service => service is IEndorsedService and ILedgerAccess);
     private LedgerStore _store = LedgerStore.Open(new())!;
     private byte[] _body = [];
@@ -261,7 +262,7 @@ internal sealed class LedgerService(
     private ILedgerAccess? SourceAt(int? place) =>
         place is >= 0 and var at && at < application.Length ? application[at] as ILedgerAccess : null;
 
-    private int IndexOfService(string service) => names.Take(application.Length).ToList().IndexOf(service);
+    private int IndexOfService(string service) => Array.IndexOf(_applicationNames, service);
 
     private LedgerCommand Decode(ReadOnlySpan<byte> operation)
     {

@@ -78,7 +78,16 @@ internal sealed class LedgerStore : MerkleLog
     public long Size => _table.Size;
 
     /// <inheritdoc cref="BlockStream.BytesVisited"/>
-    public long BytesVisited => _streams.Sum(static stream => stream.BytesVisited);
+    public long BytesVisited
+    {
+        get
+        {
+            var bytes = 0L;
+            foreach (var stream in _streams) // without LINQ, because each command of a read asks
+                bytes += stream.BytesVisited;
+            return bytes;
+        }
+    }
 
     /// <summary>Writes the streams' partial blocks and positions to the table, and returns the table.</summary>
     public StateTable State

@@ -62,6 +62,17 @@ public sealed class LedgerServiceTests
     }
 
     [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    [InlineData(long.MaxValue)]
+    public void The_usual_read_of_an_entry_needs_no_serializer(long index) =>
+        Assert.Equal(new ReadEntry(index, 0), ReadEntry.Recognize(new ReadEntry(index, 0).Encode()));
+
+    [Theory]
+    [InlineData("""{"$type":"entry","index":,"offset":0}""", "no command")]
+    [InlineData("""{"$type":"entry","index":01,"offset":0}""", "no command")]
+    [InlineData("""{"$type":"entry","index":+1,"offset":0}""", "no command")]
+    [InlineData("""{"$type":"entry","index":9223372036854775808,"offset":0}""", "no command")]
     [InlineData("", "no command")]
     [InlineData("null", "no command")]
     [InlineData("{}", "no command")]
