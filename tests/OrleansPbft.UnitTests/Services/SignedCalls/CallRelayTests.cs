@@ -45,6 +45,23 @@ public sealed class CallRelayTests : IDisposable
     }
 
     [Fact]
+    public async Task A_missing_entry_fails_no_other_receipt_of_its_round()
+    {
+        while (_relay.Cluster.LastEntry < 3)
+            _relay.Cluster.Submit(Web, nameof(KeyValueStore), KeyValueOperation.Increment("a"));
+        var maySign = new TaskCompletionSource();
+        var server = new ServerClient(_relay, maySign.Task);
+        var batcher = new ReceiptBatcher(server);
+        var first = batcher.GetAsync(0, Cancelled);
+        await server.ReceiptAsked.Task.InTime();
+        var (kept, missing) = (batcher.GetAsync(2, Cancelled), batcher.GetAsync(MerkleLog.TileWidth - 1, Cancelled));
+        maySign.SetResult();
+
+        Assert.Equal((0, 2), ((await first).Index, (await kept).Index));
+        await Assert.ThrowsAsync<PbftOperationException>(() => missing);
+    }
+
+    [Fact]
     public async Task Tokens_of_unknown_signers_never_reach_the_ledger()
     {
         var relay = ServerClient.RelayOf(_relay, Task.CompletedTask);

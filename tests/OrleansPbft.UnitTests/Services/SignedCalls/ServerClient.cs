@@ -31,7 +31,13 @@ internal sealed class ServerClient(RelayUnderTest relay, Task maySign, string se
         ReceiptAsked.TrySetResult();
         await maySign;
         lock (relay.Gate)
+        {
+            var read = new ReadEntry(ledgerIndex, 0).Encode();
+            PbftOperationException.ThrowUnlessDone(
+                relay.Cluster.Submit(Web, Core.ILedger.ServiceName, read, isOrdered: false)
+            );
             return relay.Cluster.ReceiptOf(Web, ledgerIndex, relay.File);
+        }
     }
 
     private Task<BundleAnswer> Answer(IReadOnlyList<ReadOnlyMemory<byte>> operations, bool isOrdered)
