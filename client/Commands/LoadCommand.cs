@@ -23,7 +23,11 @@ internal static class LoadCommand
             "A column that is not loaded. Can be repeated."
         );
         var decimals = command.AddOption<string?>("--decimal", "point|comma", "The sign before the decimals.");
-        var dates = command.AddOption<string?>("--date-format", "pattern", "The form of dates, such as d/M/yyyy.");
+        var dates = command.AddOption<string[]>(
+            "--date-format",
+            "pattern",
+            "A form of dates, such as d/M/yyyy. Can be repeated."
+        );
         var firstYear = command.AddOption<int?>(
             "--first-year",
             "year",
@@ -62,7 +66,7 @@ internal static class LoadCommand
             {
                 IgnoredColumns = parse.GetValue(ignored) ?? [],
                 HasDecimalComma = parse.GetValue(decimals) is { } sign ? sign is "comma" : null,
-                DateFormat = parse.GetValue(dates) is { } pattern ? RequireWholeDate(pattern) : null,
+                DateFormats = [.. (parse.GetValue(dates) ?? []).Select(RequireWholeDate)],
                 FirstYear = parse.GetValue(firstYear) is < 1 or > 9900
                     ? throw new UsageException("--first-year must be a year, such as 1950.")
                     : parse.GetValue(firstYear),

@@ -85,9 +85,10 @@ internal sealed class CallTable : IDisposable
 
         io.ShowProgress("");
         if (counts.Sum() is > 0 and var all)
-            throw new TableException(
-                all > problems.Count ? [.. problems, $"Further problems: {all - problems.Count:N0}."] : problems
-            );
+            throw new TableException([
+                .. problems,
+                $"{(all > problems.Count ? $"Further problems: {all - problems.Count:N0}. " : "")}No row was sent. Correct the file, and load it again.",
+            ]);
     }
 
     /// <summary>Reads the rows, after <see cref="Check"/> has accepted them.</summary>

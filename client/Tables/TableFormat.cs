@@ -7,8 +7,8 @@ internal sealed record TableFormat(string KeyColumn)
 
     public bool? HasDecimalComma { get; init; }
 
-    /// <summary>A pattern of .NET, such as <c>d/M/yyyy</c>.</summary>
-    public string? DateFormat { get; init; }
+    /// <summary>Patterns of .NET, such as <c>d/M/yyyy</c>.</summary>
+    public IReadOnlyList<string> DateFormats { get; init; } = [];
 
     /// <summary>The first of the hundred years that <c>yy</c> can mean.</summary>
     public int? FirstYear { get; init; }
@@ -24,7 +24,7 @@ internal sealed record TableFormat(string KeyColumn)
     public string[] Choices =>
         [
             .. HasDecimalComma is null ? [] : (string[])["--decimal"],
-            .. DateFormat is null ? [] : (string[])["--date-format"],
+            .. DateFormats is [] ? [] : (string[])["--date-format"],
             .. TimeZone is null ? [] : (string[])["--time-zone"],
         ];
 
@@ -35,7 +35,7 @@ internal sealed record TableFormat(string KeyColumn)
             [
                 Column.Normalize(KeyColumn),
                 $"{HasDecimalComma}",
-                DateFormat,
+                string.Join('\t', DateFormats.Order(StringComparer.Ordinal)),
                 $"{FirstYear}",
                 TimeZone?.Id,
                 $"{RemovesApostrophes}",

@@ -91,10 +91,8 @@ internal sealed partial class TimeParser(TableFormat format)
 
     private DateOnly ParseDate(string text)
     {
-        if (format.DateFormat is { } pattern)
-            return TryParseDate(text, "yyyy-MM-dd")
-                ?? TryParseWithCentury(text, pattern)
-                ?? throw new FormatException($"is not a date of the form {pattern}.");
+        if (format.DateFormats is not [])
+            return TryParseDate(text, "yyyy-MM-dd") ?? ParseWithPatterns(text);
         if (TryParseDate(text, Unambiguous) is { } date)
             return date;
         var (dayFirst, monthFirst) = (TryParseDate(text, DayFirst), TryParseDate(text, MonthFirst));
@@ -105,9 +103,25 @@ internal sealed partial class TimeParser(TableFormat format)
             : dayFirst
                 ?? monthFirst
                 ?? throw new FormatException(
-                    "is not a date such as 2026-12-31. For another form, give its pattern, as in --date-format d/M/yy --first-year 1950."
+                    "is not a date such as 2026-12-31. For other forms, give the pattern of each, as in --date-format d/M/yy --first-year 1950."
                 );
     }
+
+    private DateOnly ParseWithPatterns(string text) =>
+        format
+            .DateFormats.Select(pattern => TryParseWithCentury(text, pattern))
+            .OfType<DateOnly>()
+            .Distinct()
+            .ToArray() switch
+        {
+            [var date] => date,
+            [var first, var second, ..] => throw new FormatException(
+                $"may mean {first:O} or {second:O}, because two patterns fit it. Write it as one of those."
+            ),
+            _ => throw new FormatException(
+                $"is not a date of the form {string.Join(" or ", format.DateFormats)}. Repeat --date-format for each form in the file."
+            ),
+        };
 
     private DateOnly? TryParseWithCentury(string text, string pattern) =>
         !DateOnly.TryParseExact(text, pattern, _years, DateTimeStyles.None, out var date) ? null

@@ -55,7 +55,8 @@ public sealed class TableReadingTests : IDisposable
 
         var refusal = await Assert.ThrowsAsync<TableException>(() => _rig.RunAsync(TableRig.OfDeeds(path)));
 
-        Assert.StartsWith($"Line 2, column {column}: ", Assert.Single(refusal.Lines), StringComparison.Ordinal);
+        Assert.StartsWith($"Line 2, column {column}: ", refusal.Lines[0], StringComparison.Ordinal);
+        Assert.Equal(["No row was sent. Correct the file, and load it again."], refusal.Lines.Skip(1));
         Assert.Contains(advice, refusal.Message, StringComparison.Ordinal);
         Assert.False(File.Exists(path + LoadProgress.Extension));
     }
@@ -90,7 +91,27 @@ public sealed class TableReadingTests : IDisposable
         Assert.Contains("--first-year", Assert.Throws<FormatException>(() => Parse(firstYear: null)).Message);
 
         static string Parse(int? firstYear) =>
-            new TimeParser(new("key") { DateFormat = "d/M/yy", FirstYear = firstYear }).Parse("03/04/55", "dateonly");
+            new TimeParser(new("key") { DateFormats = ["d/M/yy"], FirstYear = firstYear }).Parse(
+                "03/04/55",
+                "dateonly"
+            );
+    }
+
+    [Fact]
+    public void Several_patterns_read_mixed_dates_unless_two_disagree()
+    {
+        var parser = new TimeParser(
+            new("key") { DateFormats = ["d.M.yy", "d.M.yyyy", "d/M/yyyy", "M/d/yyyy"], FirstYear = 1950 }
+        );
+
+        Assert.All(["11.10.25", "11.10.2025", "2025-10-11"], text =>
+            Assert.Equal("2025-10-11", parser.Parse(text, "dateonly"))
+        );
+        Assert.Equal("2025-04-04", parser.Parse("4/4/2025", "dateonly"));
+        Assert.StartsWith("may mean 2025-10-11 or 2025-11-10", ProblemOf("11/10/2025"), StringComparison.Ordinal);
+        Assert.Contains("Repeat --date-format", ProblemOf("11-10-25"), StringComparison.Ordinal);
+
+        string ProblemOf(string text) => Assert.Throws<FormatException>(() => parser.Parse(text, "dateonly")).Message;
     }
 
     [Fact]
@@ -102,7 +123,7 @@ public sealed class TableReadingTests : IDisposable
         TableFormat format = new("key")
         {
             HasDecimalComma = true,
-            DateFormat = "d/M/yy",
+            DateFormats = ["d/M/yy"],
             FirstYear = 1950,
             TimeZone = TimeZoneInfo.CreateCustomTimeZone("East", TimeSpan.FromHours(5.5), null, null),
             RemovesApostrophes = false,
