@@ -326,7 +326,7 @@ public sealed class Projection<TContext> : BackgroundService, IHealthCheck
         var isSuccessor = connection.Predecessor == stored.Cluster || (connection.IsLocal && _store.IsSqlite);
         if (stored.Cluster != connection.Cluster && (!isSuccessor || _followedCluster == connection.Cluster))
             throw new InvalidOperationException(
-                $"The tables belong to the cluster {stored.Cluster}, and this process follows {connection.Cluster}. Give it another database. To move the tables to this cluster, stop their other processes, and delete the row {Name} of {nameof(ProjectionPosition)}."
+                $"The tables belong to the cluster {stored.Cluster}, and this process follows {connection.Cluster}. Give it another database. To move the tables to this cluster, stop their other processes, and delete the row {Name} of the table {_store.PositionTable}."
             );
         if (_definition.Supersedes(stored))
             return false;

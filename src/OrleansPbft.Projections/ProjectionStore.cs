@@ -33,16 +33,20 @@ internal sealed class ProjectionStore(
 
     public bool IsSqlite { get; private set; }
 
+    /// <summary>The quoted name of the table of each <see cref="ProjectionPosition"/>, which the context chooses.</summary>
+    public string PositionTable { get; private set; } = "";
+
     /// <exception cref="InvalidOperationException">The context's model does not suit a projection.</exception>
     public async Task PrepareAsync(bool createsTables, CancellationToken stop)
     {
         await using var database = await open(stop);
-        if (database.Model.FindEntityType(typeof(ProjectionPosition)) is null)
-            throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {name}.");
+        var positions = database.Model.FindEntityType(typeof(ProjectionPosition))
+            ?? throw new InvalidOperationException($"Add a DbSet<{nameof(ProjectionPosition)}> to {name}.");
         foreach (var mapping in mappings)
             mapping.Prepare(database);
         IsSqlite = database.Database.IsSqlite();
         var sql = database.GetService<ISqlGenerationHelper>();
+        PositionTable = sql.DelimitIdentifier(positions.GetTableName()!, positions.GetSchema());
         _tables =
         [
             .. mappings

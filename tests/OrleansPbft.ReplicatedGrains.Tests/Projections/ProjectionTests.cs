@@ -517,6 +517,7 @@ public sealed class ProjectionTests : IAsyncDisposable
         if (provider != "SQLite")
         {
             await WaitForFailureAsync(newer, "The tables belong to the cluster production");
+            Assert.EndsWith($"of the table \"{positions}\".", newer.Failure!.Message, StringComparison.Ordinal);
             Assert.Equal(0, Items);
             await _rig.StopAllAsync();
             _rig.Execute($"DELETE FROM \"{positions}\"");
