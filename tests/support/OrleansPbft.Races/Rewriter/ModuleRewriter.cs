@@ -27,7 +27,7 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
         var skip = module.ImportReference(typeof(SkipRewritingAttribute).GetConstructors().Single());
         foreach (var type in module.GetTypes())
         {
-            if (IsLeftOut(type))
+            if (IsLeftOut(type) || HasUnsafeAccessor(type))
             {
                 type.CustomAttributes.Add(new(skip) { ConstructorArguments = { new(module.TypeSystem.String, "") } });
                 continue;
@@ -62,6 +62,10 @@ internal sealed class ModuleRewriter(ModuleDefinition module, TypeDefinition sub
             ? IsLeftOut(outer)
             : PartlyRewritten.TryGetValue(module.Name, out var classes)
                 && !classes.Any(name => type.Name.StartsWith(name, StringComparison.Ordinal));
+
+    /// <summary>Coyote fails on a method without instructions, which the generator of JSON contexts declares.</summary>
+    private static bool HasUnsafeAccessor(TypeDefinition type) =>
+        type.Methods.Any(static method => method is { HasBody: true, RVA: 0 });
 
     private void Rewrite(MethodDefinition method)
     {
