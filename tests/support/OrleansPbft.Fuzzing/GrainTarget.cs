@@ -34,7 +34,7 @@ internal sealed class GrainTarget : ITarget
         Times {"span":"1.02:03:04"}
         Times {"date":"2026-01-01","time":"12:00:00"}
         Sequences {"list":[1,2],"stack":[1]}
-        Sequences {"set":["a","b"],"sorted":["a",null]}
+        Sequences {"set":["a","b"],"sorted":["a","c"]}
         Sequences {"immutable":[[1]]}
         Sequences {"grid":[[1,2],[3,4]]}
         Sequences {"pair":{"item1":1,"item2":2}}
