@@ -83,7 +83,7 @@ internal sealed class FrozenReplay
                 )
             );
         var trial = state.Trials.TryCreate(BatchEncoding.Encode(batch.Timestamp, batch.Requests))!;
-        trial.Run(monitor: null);
+        trial.Run(new RecordedSlices(agreed));
         var accepted = trial.Endorse(default).Calls[..agreed.Outcomes.Length].ToArray();
 
         Assert.Equal(
@@ -96,5 +96,19 @@ internal sealed class FrozenReplay
                     ($"{trial.Sequence} {call.Grain}/{call.Key}.{call.Method} {call.Error}".TrimEnd(), call.Steps)
                 )
             );
+    }
+
+    /// <summary>Skips the calls for which the recording replicas had no time left.</summary>
+    private sealed class RecordedSlices(BatchOutcome agreed) : ICallMonitor
+    {
+        private int _next;
+
+        public bool IsOverdue => agreed.Outcomes.Skip(_next).All(static outcome => outcome.IsEmpty);
+
+        public bool IsTurnOver => _next < agreed.Outcomes.Length && agreed.Outcomes[_next].IsEmpty;
+
+        public void OnRequest(RequestId request) { }
+
+        public void OnOperation(int position) => _next = position + 1;
     }
 }

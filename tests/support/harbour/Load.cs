@@ -128,9 +128,23 @@ internal static class Load
         {
             Plain => await clerk.GetGrain<ITally>(name).Count(token),
             WithId => await clerk.GetGrain<ITally>(name).WithCallId($"{name}/{token}").Count(token),
-            Signed => await signer.GetGrain<ITally>(name).WithCallId($"{name}/{token}").Count(token),
+            Signed => await CallSignedAsync(signer, name, token),
             _ => NumberIn(await new KeyValueClient(clerk).IncrementAsync(name)),
         };
+
+    /// <summary>Signs a call once more if it has expired, because all silos may restart for longer than its lifetime.</summary>
+    private static async Task<long> CallSignedAsync(SigningClient signer, string name, string token)
+    {
+        var tally = signer.GetGrain<ITally>(name).WithCallId($"{name}/{token}");
+        try
+        {
+            return await tally.Count(token);
+        }
+        catch (PbftCallExpiredException)
+        {
+            return await tally.Count(token);
+        }
+    }
 
     private static IEnumerable<(string Token, long Result)> Read(Callers callers, string name) =>
         from line in File.ReadLines(callers.PathOf($"{name}.calls"))
