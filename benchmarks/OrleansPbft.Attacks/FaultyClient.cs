@@ -48,7 +48,10 @@ internal sealed class FaultyClient(
         using var attached = connection.Transport.Attach(key.PublicKey.ClientId, this);
         await Task.WhenAll(Enumerable.Range(0, attack.InFlight).Select(_ => CallAsync(stop)));
         if (_executed == 0)
-            await Console.Error.WriteLineAsync($"{attack.Name} had no expected result. The first was: {_firstResult}");
+            await Console.Error.WriteLineAsync(
+                $"{attack.Name} had no expected result. The first was: {_firstResult}",
+                CancellationToken.None
+            );
         return _executed;
     }
 

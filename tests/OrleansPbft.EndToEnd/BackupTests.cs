@@ -1,5 +1,3 @@
-using System.Net.Http.Json;
-
 namespace OrleansPbft.EndToEnd;
 
 /// <summary>Tests backups over high-latency links, and at a member whose replica is behind.</summary>

@@ -87,7 +87,7 @@ public sealed partial class ClockTests
         Assert.True(exitCode == 0, output);
         var proposed = new Dictionary<string, DateTimeOffset>(StringComparer.Ordinal); // by digest
         var committed = new SortedDictionary<long, string>();
-        foreach (var record in JsonDocument.Parse(output).RootElement.GetProperty("shown").EnumerateArray())
+        foreach (var record in JsonElement.Parse(output).GetProperty("shown").EnumerateArray())
         {
             var digest = record.GetProperty("digest").GetString()!;
             if (record.GetProperty("kind").GetString() == "Committed")

@@ -161,8 +161,7 @@ public sealed class ConsoleTests(SiloFixture fixture) : IClassFixture<SiloFixtur
         Assert.Contains("Łódź", console.Errors, StringComparison.Ordinal);
     }
 
-    private static JsonElement Parse((int ExitCode, string Output, string Errors) run) =>
-        JsonDocument.Parse(run.Output).RootElement;
+    private static JsonElement Parse((int ExitCode, string Output, string Errors) run) => JsonElement.Parse(run.Output);
 
     private async Task<long> SessionsAsync() =>
         (await fixture.Silo.SettledStatusAsync()).GetProperty("replicas")[0].GetProperty("sessions").GetInt64();

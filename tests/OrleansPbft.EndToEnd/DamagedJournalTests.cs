@@ -225,9 +225,9 @@ public sealed class DamagedJournalTests(DamagedJournalTests.Journals fixture)
             Assert.True(exitCode == 0, output);
             return
             [
-                .. JsonDocument
+                .. JsonElement
                     .Parse(output)
-                    .RootElement.GetProperty("shown")
+                    .GetProperty("shown")
                     .EnumerateArray()
                     .Select(static record =>
                         (

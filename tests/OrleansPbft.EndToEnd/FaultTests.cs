@@ -163,7 +163,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
         Assert.Contains("1 faulty, 1 tolerated", set.Output, StringComparison.Ordinal);
         Assert.Contains("replica 2   wrong", list.Output, StringComparison.Ordinal);
         Assert.Contains("Normal, wrong", status.Output, StringComparison.Ordinal);
-        Assert.Equal(JsonValueKind.Null, JsonDocument.Parse(json.Output).RootElement.GetProperty("mode").ValueKind);
+        Assert.Equal(JsonValueKind.Null, JsonElement.Parse(json.Output).GetProperty("mode").ValueKind);
     }
 
     [Fact]
@@ -176,7 +176,7 @@ public sealed class FaultTests(FaultySiloFixture fixture, SharedSilos silos) : I
         Assert.Contains("Did you mean lie?", mode.Errors, StringComparison.Ordinal);
         Assert.Equal(
             "not-found",
-            JsonDocument.Parse(replica.Output).RootElement.GetProperty("error").GetProperty("code").GetString()
+            JsonElement.Parse(replica.Output).GetProperty("error").GetProperty("code").GetString()
         );
     }
 

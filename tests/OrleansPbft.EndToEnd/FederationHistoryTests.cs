@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using System.Text.Json;
 using OrleansPbft.Admin;
 using OrleansPbft.Tests;
@@ -21,7 +20,7 @@ public sealed class FederationHistoryTests
         await using var federation = await Federation.CreateAndStartAsync();
         var (exitCode, put) = await federation.AskAsync("put", "greeting", "hello", "--json");
         Assert.Equal(0, exitCode);
-        var id = $"n{JsonDocument.Parse(put).RootElement.GetProperty("sequence").GetInt64()}";
+        var id = $"n{JsonElement.Parse(put).GetProperty("sequence").GetInt64()}";
         var silos = new List<string>();
         for (var replica = 0; replica < Federation.Replicas; replica++)
         {

@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using System.Runtime.Versioning;
 using System.Text.Json;
 using OrleansPbft.Tests;
@@ -127,7 +126,7 @@ public sealed class FederationTests
         await federation.KillAsync(3);
         await federation.StartAsync(3); // it learns the list from its journal
         var (_, list) = await federation.AskAsync("keys", "list", "--json");
-        var clients = JsonDocument.Parse(list).RootElement;
+        var clients = JsonElement.Parse(list);
         var id = clients
             .GetProperty("clients")
             .EnumerateArray()
@@ -143,7 +142,7 @@ public sealed class FederationTests
         Assert.Equal((0, true), Brief(client, "a = b"));
         Assert.Equal((1, true), Brief(denied, "Only the clients in the cluster file may change the list."));
         Assert.Empty(JsonFields.Problems("keys list", clients));
-        Assert.Empty(JsonFields.Problems("keys remove", JsonDocument.Parse(removed.Output).RootElement));
+        Assert.Empty(JsonFields.Problems("keys remove", JsonElement.Parse(removed.Output)));
         Assert.Equal((1, true), Brief(former, "is not on its list"));
     }
 
@@ -259,7 +258,7 @@ public sealed class FederationTests
     }
 
     private static async Task<JsonElement> StatusAsync(Federation federation) =>
-        JsonDocument.Parse((await federation.AskAsync("status", "--json")).Output).RootElement;
+        JsonElement.Parse((await federation.AskAsync("status", "--json")).Output);
 
     private static (int ExitCode, bool Contains) Brief((int ExitCode, string Output) run, string part) =>
         (run.ExitCode, run.Output.Contains(part, StringComparison.Ordinal));

@@ -79,7 +79,7 @@ public sealed class HistoryApiTests(PatientFaultySiloFixture fixture) : IClassFi
 
         await Silo.SendAsync(HttpMethod.Post, "/v1/replicas/1/fault", """{"mode":"slow"}""");
         await Silo.SendAsync(HttpMethod.Delete, "/v1/replicas/1/fault");
-        var made = JsonDocument.Parse(await DataOfAsync(lines, "MadeFaulty")).RootElement;
+        var made = JsonElement.Parse(await DataOfAsync(lines, "MadeFaulty"));
 
         Assert.Equal(
             (1, "fault", "replica 1 has an injected fault: slow"),

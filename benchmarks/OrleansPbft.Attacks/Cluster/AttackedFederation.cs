@@ -125,7 +125,10 @@ internal sealed class AttackedFederation(string? keptFolder, int port, bool hasL
     {
         for (var isDrained = false; !isDrained; )
         {
-            isDrained = await Task.WhenAny(drained, Task.Delay(50)) == drained;
+            await drained
+                .WaitAsync(TimeSpan.FromMilliseconds(50))
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            isDrained = drained.IsCompleted;
             await Task.WhenAll(Silos.Select(static silo => silo.AskAsync<bool>(nameof(ProbedSilo.ForgiveDebts))));
         }
 

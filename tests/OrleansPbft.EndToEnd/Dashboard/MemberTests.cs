@@ -1,4 +1,3 @@
-using System.Net.Http.Json;
 using Microsoft.Playwright;
 using OrleansPbft.Tests;
 using static Microsoft.Playwright.Assertions;

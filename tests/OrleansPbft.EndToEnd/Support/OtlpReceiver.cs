@@ -25,7 +25,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
     public static async Task<OtlpReceiver> StartAsync()
     {
         var process = await Project.StartAsync("receiver.js");
-        var ports = JsonDocument.Parse(await process.LineAsync("{\"http\":")).RootElement;
+        var ports = JsonElement.Parse(await process.LineAsync("{\"http\":"));
         return new(process, ports.GetProperty("http").GetInt32(), ports.GetProperty("grpc").GetInt32());
     }
 
@@ -105,7 +105,7 @@ internal sealed class OtlpReceiver : IAsyncDisposable
         // Skip the first line, which has the ports, and the last line, which may be incomplete.
         foreach (var line in _process.Output.Split('\n').Skip(1).SkipLast(1))
         {
-            var export = JsonDocument.Parse(line).RootElement;
+            var export = JsonElement.Parse(line);
             if (signal is null)
                 yield return export;
             else if (Text(export, "signal") == signal)

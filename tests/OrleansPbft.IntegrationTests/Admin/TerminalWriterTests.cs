@@ -31,12 +31,14 @@ public sealed class TerminalWriterTests
         writer.Write("\e".AsSpan());
         writer.Write("{0}", '\e');
         writer.WriteLine("\e");
+#pragma warning disable xUnit1051 // the overloads without a token are under test
         await writer.WriteAsync("\e");
         await writer.WriteAsync('\e');
         await writer.WriteAsync("\e".AsMemory(), TestContext.Current.CancellationToken);
         await writer.WriteLineAsync("\e");
         await writer.WriteLineAsync();
         await writer.Unescaped.WriteAsync("\e[m");
+#pragma warning restore xUnit1051
 
         const string Shown = "\\u001b";
         Assert.Equal(

@@ -83,7 +83,7 @@ public sealed class ConsoleProgramTests
 
         Assert.Equal(ExitCode.Failure, exitCode);
         Assert.Empty(errors);
-        var error = JsonDocument.Parse(output).RootElement.GetProperty("error");
+        var error = JsonElement.Parse(output).GetProperty("error");
         Assert.Equal("unreachable", error.GetProperty("code").GetString());
         Assert.False(error.GetProperty("mayHaveExecuted").GetBoolean());
     }

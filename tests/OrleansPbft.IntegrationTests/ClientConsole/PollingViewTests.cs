@@ -44,7 +44,7 @@ public sealed class PollingViewTests : IAsyncDisposable
         Assert.Equal(
             [1, 2],
             lines.Select(static line =>
-                JsonDocument.Parse(line).RootElement.GetProperty("replicas")[0].GetProperty("lastExecuted").GetInt64()
+                JsonElement.Parse(line).GetProperty("replicas")[0].GetProperty("lastExecuted").GetInt64()
             )
         );
     }
@@ -61,7 +61,7 @@ public sealed class PollingViewTests : IAsyncDisposable
             .ToString()
             .TrimEnd('\n')
             .Split('\n')
-            .Select(static line => JsonDocument.Parse(line).RootElement)
+            .Select(static line => JsonElement.Parse(line))
             .ToArray();
         Assert.Equal(3, lines.Length);
         Assert.Equal("unreachable", lines[1].GetProperty("error").GetProperty("code").GetString());

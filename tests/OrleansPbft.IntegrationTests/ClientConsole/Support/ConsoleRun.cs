@@ -7,7 +7,7 @@ namespace OrleansPbft.ClientConsole.Tests.Support;
 internal sealed record ConsoleRun(int ExitCode, string Output, string Errors)
 {
     /// <summary>The one JSON object that it wrote.</summary>
-    public JsonElement Json => JsonDocument.Parse(Output).RootElement;
+    public JsonElement Json => JsonElement.Parse(Output);
 
     public static Task<ConsoleRun> OfAsync(params string[] arguments) => OfAsync(arguments, TextReader.Null);
 

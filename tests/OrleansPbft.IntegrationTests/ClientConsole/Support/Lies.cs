@@ -82,7 +82,7 @@ internal sealed class Lies
 
     private string ChangeEvent(string line) =>
         line.StartsWith("data: {\"id\"", StringComparison.Ordinal)
-            ? $"data: {About(Web.GetTypeInfo(typeof(EventDocument)), JsonNode.Parse(line[6..]))!.ToJsonString()}"
+            ? $"data: {About(Web.GetTypeInfo<EventDocument>(), JsonNode.Parse(line[6..]))!.ToJsonString()}"
             : line;
 
     private static Type DocumentAt(string path) =>

@@ -1,5 +1,4 @@
 using OrleansPbft.Client;
-using OrleansPbft.Core;
 using OrleansPbft.Services;
 using OrleansPbft.Testing;
 using OrleansPbft.Tests;

@@ -25,7 +25,7 @@ public sealed class EpochSweepTests(ITestOutputHelper output)
         var mustCover = seeds >= SeedsByDefault; // a few seeds need not cover everything
 
         Run(0, seeds);
-        for (var next = seeds; mustCover && total.Missing.Any() && next < MaxSeedsForCoverage; next += 10)
+        for (var next = seeds; mustCover && total.Missing.Count > 0 && next < MaxSeedsForCoverage; next += 10)
             Run(next, 10);
 
         output.WriteLine(total.ToString());

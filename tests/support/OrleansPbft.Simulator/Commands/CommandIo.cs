@@ -44,17 +44,17 @@ internal sealed class CommandIo(TextWriter output, TextWriter errors, bool isTer
                 {
                     var result = await run(parse, cancelled);
                     var json = parse.GetValue(Json) ? result.Json : null;
-                    await output.WriteLineAsync(json?.ToJsonString(Indented) ?? result.Text);
+                    await output.WriteLineAsync(json?.ToJsonString(Indented) ?? result.Text, CancellationToken.None);
                     return result.Passed ? ExitCode.Done : ExitCode.Failure;
                 }
                 catch (ArgumentException invalid) // also thrown for invalid values in a plan
                 {
-                    await errors.WriteLineAsync(invalid.Message);
+                    await errors.WriteLineAsync(invalid.Message, CancellationToken.None);
                     return ExitCode.Usage;
                 }
                 catch (OperationCanceledException)
                 {
-                    await errors.WriteLineAsync("Stopped.");
+                    await errors.WriteLineAsync("Stopped.", CancellationToken.None);
                     return ExitCode.Failure;
                 }
             }
