@@ -34,19 +34,24 @@ public sealed class FrozenHarbourTests : IDisposable
     [Fact]
     public void The_journals_of_all_sets_replay_and_together_have_each_kind_of_row()
     {
+        // A new recording may lack a short-lived row, so the earlier releases count too.
+        var harbours = Directory.GetDirectories(Path.Combine(Repository.Frozen, "harbour"), "1.*");
         FrozenReplay[] replays =
         [
-            .. Repository.FrozenUnderTest.Select(release => Replay(FrozenTests.Grains, release, "journal.tar.gz", "")),
-            .. Repository.HarboursUnderTest.Select(release => Replay(Grains, release, "member.tar.gz", "journal")),
+            .. Repository
+                .FrozenReleases.Union(Repository.FrozenUnderTest)
+                .Select(release => Replay(FrozenTests.Grains, release, "journal.tar.gz", "")),
+            .. harbours
+                .Union(Repository.HarboursUnderTest)
+                .Select(release => Replay(Grains, release, "member.tar.gz", "journal")),
         ];
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainFeatures.KindOf);
 
-        Assert.Empty(
-            GrainFeatures
-                .Rows.Where(static kind => kind.FormatVersion == 1)
-                .Except(recorded)
-                .Select(static kind => kind!.Prefix)
+        // No one-way call of the frozen grains can fail, and no owned grain ends without an erasure.
+        Assert.Equal(
+            [.. FailedWorkStore.Rows.Select(static kind => kind.Prefix), FormerOwners.Prefix],
+            GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix).ToArray()
         );
     }
 
