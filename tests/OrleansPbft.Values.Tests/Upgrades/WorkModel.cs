@@ -38,6 +38,9 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
 {
     private readonly Dictionary<string, int> _entriesSeen = [];
 
+    // After an upgrade has corrected the migration, the index still lacks the fragile grain until the scan reaches it.
+    private bool _mayIndexLackGrain;
+
     /// <summary>The pieces that are neither done nor reported, oldest first.</summary>
     public List<Piece> Waiting { get; } = [];
 
@@ -65,9 +68,11 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
         var lines = cluster.Export().Split('\n');
         foreach (var piece in Waiting.Where(static piece => piece.Kind == WorkKind.ExplicitItem))
             piece.WasForbidden |= IsRevoked(piece);
+        _mayIndexLackGrain |= cluster.Version.IsBroken;
         foreach (var piece in Waiting)
             piece.MayBeOvertaken |=
-                (cluster.Version.IsBroken && (piece.CallsFragile || (piece.Queries && cluster.Version.Index > 0)))
+                (cluster.Version.IsBroken && piece.CallsFragile)
+                || (_mayIndexLackGrain && piece.Queries && cluster.Version.Index > 0)
                 || FindEarlier(piece, other => other.MayBeOvertaken && piece.NeedsSameAs(other)) is not null;
         foreach (var line in lines)
         {
@@ -94,6 +99,7 @@ internal sealed partial class WorkModel(WorkCluster cluster, ISet<string> occurr
     /// <summary>Once no work is due, each piece that still waits needs a cause, or must be behind a piece that has one.</summary>
     public void RequireCauses()
     {
+        _mayIndexLackGrain = cluster.Version.IsBroken;
         foreach (var piece in Waiting)
         {
             var cause =
