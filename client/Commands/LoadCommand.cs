@@ -66,9 +66,9 @@ internal static class LoadCommand
             {
                 IgnoredColumns = parse.GetValue(ignored) ?? [],
                 HasDecimalComma = parse.GetValue(decimals) is { } sign ? sign is "comma" : null,
-                DateFormats = [.. (parse.GetValue(dates) ?? []).Select(RequireWholeDate)],
-                FirstYear = parse.GetValue(firstYear) is < 1 or > 9900
-                    ? throw new UsageException("--first-year must be a year, such as 1950.")
+                DateFormats = [.. (parse.GetValue(dates) ?? []).Distinct().Select(RequireWholeDate)],
+                FirstYear = parse.GetValue(firstYear) is < 1000 or > 9900
+                    ? throw new UsageException("--first-year must be a year of four digits, such as 1950.")
                     : parse.GetValue(firstYear),
                 TimeZone = parse.GetValue(zone) is { } name ? FindZone(name) : null,
                 RemovesApostrophes = parse.GetValue(apostrophes) is { } choice ? choice is "remove" : null,
@@ -103,7 +103,8 @@ internal static class LoadCommand
         try
         {
             if (
-                DateOnly.ParseExact(
+                pattern.Contains("yy", StringComparison.Ordinal)
+                && DateOnly.ParseExact(
                     sample.ToString(pattern, CultureInfo.InvariantCulture),
                     pattern,
                     CultureInfo.InvariantCulture

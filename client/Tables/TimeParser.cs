@@ -92,7 +92,7 @@ internal sealed partial class TimeParser(TableFormat format)
     private DateOnly ParseDate(string text)
     {
         if (format.DateFormats is not [])
-            return TryParseDate(text, "yyyy-MM-dd") ?? ParseWithPatterns(text);
+            return ParseWithPatterns(text);
         if (TryParseDate(text, Unambiguous) is { } date)
             return date;
         var (dayFirst, monthFirst) = (TryParseDate(text, DayFirst), TryParseDate(text, MonthFirst));
@@ -118,9 +118,10 @@ internal sealed partial class TimeParser(TableFormat format)
             [var first, var second, ..] => throw new FormatException(
                 $"may mean {first:O} or {second:O}, because two patterns fit it. Write it as one of those."
             ),
-            _ => throw new FormatException(
-                $"is not a date of the form {string.Join(" or ", format.DateFormats)}. Repeat --date-format for each form in the file."
-            ),
+            _ => TryParseDate(text, "yyyy-MM-dd")
+                ?? throw new FormatException(
+                    $"is not a date of the form {string.Join(" or ", format.DateFormats)}. Repeat --date-format for each form in the file."
+                ),
         };
 
     private DateOnly? TryParseWithCentury(string text, string pattern) =>

@@ -154,6 +154,8 @@ public sealed class TableCommandTests(TableCommandTests.Cluster cluster) : IClas
     [InlineData("Till Ad", "Did you mean 'Add'?")]
     [InlineData("Till Add --date-format dd/mm/yyyy", "--date-format needs")]
     [InlineData("Till Add --date-format d/M", "--date-format needs")]
+    [InlineData("Till Add --date-format d", "--date-format needs")]
+    [InlineData("Till Add --first-year 50", "four digits")]
     [InlineData("Till Add --time-zone Atlantis", "no time zone")]
     public async Task A_wrong_command_line_is_refused(string words, string problem)
     {

@@ -98,6 +98,13 @@ public sealed class TableReadingTests : IDisposable
     }
 
     [Fact]
+    public void A_pattern_decides_also_a_date_that_looks_like_ISO_8601() =>
+        Assert.Equal(
+            "2026-03-04",
+            new TimeParser(new("key") { DateFormats = ["yyyy-d-M"] }).Parse("2026-04-03", "dateonly")
+        );
+
+    [Fact]
     public void Several_patterns_read_mixed_dates_unless_two_disagree()
     {
         var parser = new TimeParser(
