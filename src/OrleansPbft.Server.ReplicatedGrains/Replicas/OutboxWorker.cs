@@ -212,22 +212,21 @@ internal sealed class OutboxWorker(
     }
 
     /// <returns>True if the request needs no further attempt.</returns>
-    /// <remarks>Only the handler holds one of the few slots, so that many checks share a read, and many answers a batch.</remarks>
+    /// <remarks>A check begins and a delivery ends without one of the few slots, so that many share a read or a batch.</remarks>
     private async Task<bool> AttemptAsync(OutboxJob job, CancellationToken stop)
     {
         var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new());
         await slots.Open.WaitAsync(job.Cancelled);
         Task? delivery = null;
+        var checkedAt = 0L;
         try
         {
-            job.Attempts++;
-            if (!await IsWaitingAsync())
-                return true;
-            var checkedAt = time.GetTimestamp();
+            var check = IsWaitingAsync(); // not awaited yet, so that the requests queue for a slot in their order
             await slots.Running.WaitAsync(job.Cancelled);
             try
             {
-                if (time.GetElapsedTime(checkedAt) > MaxAgeOfCheck && !await IsWaitingAsync())
+                job.Attempts++;
+                if (!await check || (time.GetElapsedTime(checkedAt) > MaxAgeOfCheck && !await IsWaitingAsync()))
                     return true;
                 // The delivery begins before the scope is disposed of, because that can fail or hang.
                 await using var scope = scopes.CreateAsyncScope();
@@ -253,7 +252,12 @@ internal sealed class OutboxWorker(
             slots.Open.Release();
         }
 
-        Task<bool> IsWaitingAsync() => Client.ReadAsync<bool>(GrainCall.IsWaiting(job.Id, job.Member), job.Cancelled);
+        async Task<bool> IsWaitingAsync()
+        {
+            var isWaiting = await Client.ReadAsync<bool>(GrainCall.IsWaiting(job.Id, job.Member), job.Cancelled);
+            checkedAt = time.GetTimestamp();
+            return isWaiting;
+        }
     }
 
     private async Task<MemberAnswer> RunAsync(OutboxJob job, IServiceProvider services)
