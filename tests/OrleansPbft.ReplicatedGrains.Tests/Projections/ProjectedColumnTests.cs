@@ -5,6 +5,7 @@ using Microsoft.EntityFrameworkCore.Infrastructure;
 using Microsoft.EntityFrameworkCore.Metadata;
 using Microsoft.EntityFrameworkCore.Metadata.Builders;
 using Microsoft.EntityFrameworkCore.Storage.ValueConversion;
+using OrleansPbft.Tests;
 using Column = System.Action<Microsoft.EntityFrameworkCore.Metadata.Builders.PropertyBuilder>;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -92,8 +93,10 @@ public sealed class ProjectedColumnTests : IAsyncDisposable
     private readonly Hosts _rig = new();
 
     /// <summary>The rows of an odd layout have a list and a shadow property, so Entity Framework writes them.</summary>
-    public static MatrixTheoryData<string, int> Databases =>
-        new(["SQLite", "PostgreSQL"], Enumerable.Range(0, Layouts));
+    public static IEnumerable<TheoryDataRow<string, int>> Databases =>
+        from provider in (string[])["SQLite", "PostgreSQL"]
+        from layout in Enumerable.Range(0, Layouts)
+        select new TheoryDataRow<string, int>(provider, layout).NightlyUnless(layout < 2);
 
     public ValueTask DisposeAsync() => _rig.DisposeAsync();
 
