@@ -212,7 +212,7 @@ internal sealed class OutboxWorker(
     }
 
     /// <returns>True if the request needs no further attempt.</returns>
-    /// <remarks>A check begins and a delivery ends without one of the few slots, so that many share a read or a batch.</remarks>
+    /// <remarks>Asking whether the request still waits, and delivering its answer, overlap with other requests' handlers.</remarks>
     private async Task<bool> AttemptAsync(OutboxJob job, CancellationToken stop)
     {
         var slots = _slots.GetOrAdd((job.Member, job.Name), static _ => new());
@@ -221,7 +221,7 @@ internal sealed class OutboxWorker(
         var checkedAt = 0L;
         try
         {
-            var check = IsWaitingAsync(); // not awaited yet, so that the requests queue for a slot in their order
+            var check = IsWaitingAsync(); // awaited later, so that many checks share a read and the queue keeps its order
             await slots.Running.WaitAsync(job.Cancelled);
             try
             {

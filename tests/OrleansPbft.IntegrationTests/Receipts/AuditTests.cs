@@ -85,7 +85,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         var pages = Enumerable.Range(0, (int)(size + 255) / 256).Select(PageOf).ToArray();
         var files = Directory.GetFiles(Path.Combine(_folder, "bodies"), "*", SearchOption.AllDirectories);
         Assert.Equal([.. pages, Path.Combine(_folder, "bodies", "count")], files.Order(StringComparer.Ordinal));
-        // Only its caller may read an ordered read of the ledger, which an earlier test may have caused.
+        // Earlier entries may include another key's read of the ledger, whose body the auditor may not see.
         Assert.Empty(Enumerable.Sequence(second, last, 1).Except(pages.SelectMany(static page => ReadPage(page).Keys)));
         Assert.Equal("put \"deed\" = \"alice\"", (await ProveFromFolderAsync(silo, first)).Call!.OperationText);
         Assert.Equal("put \"deed\" = \"bob\"", (await ProveFromFolderAsync(silo, second)).Call!.OperationText);
