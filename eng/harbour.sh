@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# Builds and runs the application in tests/support/harbour, for eng/try-upgrade and eng/freeze-harbour. They source it.
+# Builds and runs the application in tests/support/harbour, for eng/try-upgrade and eng/freeze-harbour. They source it,
+# and so does eng/freeze-depot, for its own application.
 #
 # A *build* is a folder of $work with the console, the application in each edition of its grains, and a link to the
 # `dotnet` that runs them. The functions below use the build that $build names, and the cluster that new_cluster has
@@ -163,6 +164,12 @@ approve() {
 }
 
 silos_have_ended() { ! grep -qE 'running, process|stopping' <<<"$(pbft cluster list)"; }
+
+# pack FILE PATH...: archives files without logs, and what belongs to a running process.
+pack() {
+  tar -czf "$1" --owner 0 --group 0 --numeric-owner \
+    --exclude 'LOG*' --exclude 'OPTIONS*' --exclude owner --exclude '*.new' --exclude 'silo.*' "${@:2}"
+}
 
 # upgrade_grains EDITION [--allow-removal]: follows the guide to upgrades.
 upgrade_grains() {

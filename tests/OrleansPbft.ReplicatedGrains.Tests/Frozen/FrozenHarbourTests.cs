@@ -44,22 +44,27 @@ public sealed class FrozenHarbourTests : IDisposable
             .. harbours
                 .Union(Repository.HarboursUnderTest)
                 .Select(release => Replay(Grains, release, "member.tar.gz", "journal")),
+            .. FrozenDepotTests.AllReplays,
         ];
 
         var recorded = replays.SelectMany(static replay => replay.RowKeys).Select(GrainFeatures.KindOf);
 
-        // No one-way call of the frozen grains can fail, and no owned grain ends without an erasure.
+        Assert.Empty(GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix));
+    }
+
+    /// <summary>The third set needs FormatVersion 2, which rc.4 lacks.</summary>
+    [Fact]
+    public void Each_release_has_all_sets()
+    {
+        Assert.Equal(Repository.FrozenUnderTest.Count(), Repository.HarboursUnderTest.Count());
         Assert.Equal(
-            [.. FailedWorkStore.Rows.Select(static kind => kind.Prefix), FormerOwners.Prefix],
-            GrainFeatures.Rows.Except(recorded).Select(static kind => kind!.Prefix).ToArray()
+            Repository.FrozenUnderTest.Count(static release => Path.GetFileName(release) != "1.0.0-rc.4"),
+            Repository.DepotsUnderTest.Count()
         );
     }
 
-    [Fact]
-    public void Each_release_has_both_sets() =>
-        Assert.Equal(Repository.FrozenUnderTest.Count(), Repository.HarboursUnderTest.Count());
-
     [Theory, MemberData(nameof(Releases))]
+    [MemberData(nameof(FrozenDepotTests.Releases), MemberType = typeof(FrozenDepotTests))]
     public void The_backup_is_valid(string release)
     {
         using var storage = new RecoveryStorage();

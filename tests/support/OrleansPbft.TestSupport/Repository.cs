@@ -21,6 +21,12 @@ internal static class Repository
     public static IEnumerable<string> HarboursUnderTest =>
         Freezing is null ? Directory.GetDirectories(Path.Combine(Frozen, "harbour"), "1.*") : [$"{Freezing}-harbour"];
 
+    /// <summary>The third set of each release, which eng/freeze-depot records.</summary>
+    public static IEnumerable<string> Depots => Directory.GetDirectories(Path.Combine(Frozen, "depot"), "1.*");
+
+    /// <inheritdoc cref="FrozenUnderTest"/>
+    public static IEnumerable<string> DepotsUnderTest => Freezing is null ? Depots : [$"{Freezing}-depot"];
+
     /// <summary>The folder that eng/freeze is making, into which tests record their files; null in any other run.</summary>
     public static string? Freezing => Environment.GetEnvironmentVariable("PBFT_FREEZING");
 
