@@ -14,8 +14,8 @@ public sealed class ProgramDigestTests
     public static TheoryData<string> Releases => FrozenFiles.Releases;
 
     /// <summary>
-    /// Only another Microsoft.CodeAnalysis in these tests may change the expected digests. A change of the weaver or of
-    /// <see cref="AssemblyDigest"/> never may.
+    /// A change of the weaver or of <see cref="AssemblyDigest"/> may never change these digests. The compiler of another
+    /// SDK may. This test then needs one that gives them, such as Microsoft.CodeAnalysis.CSharp 5.0.0.
     /// </summary>
     [Theory, MemberData(nameof(Releases))]
     public void The_frozen_grains_are_woven_to_the_digest_of_the_release(string release)
