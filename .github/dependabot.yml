@@ -17,7 +17,6 @@ updates:
       - { dependency-name: "Microsoft.AspNetCore.*", update-types: ["version-update:semver-major"] }
       - { dependency-name: "Microsoft.Extensions.*", update-types: ["version-update:semver-major"] }
       - { dependency-name: "*EntityFrameworkCore*", update-types: ["version-update:semver-major"] }
-      - { dependency-name: System.Management, update-types: ["version-update:semver-major"] }
       - { dependency-name: FSharp.Core, update-types: ["version-update:semver-major"] }
 
   - package-ecosystem: npm
