@@ -1,10 +1,10 @@
 // Type-checks each TypeScript example of the manual as a module of its own. The folder manual/ has their context.
 import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
 import { cpSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import ts from 'typescript';
 import { packageRoot } from './support.js';
 
 const root = fileURLToPath(packageRoot);
@@ -20,17 +20,22 @@ test("the manual's examples compile against the package", () => {
   cpSync(join(root, 'test/manual'), folder, { recursive: true });
 
   const examples = [...pages, join(root, 'README.md')].flatMap(extractExamples);
-  const program = ts.createProgram([...examples, join(folder, 'context.d.ts')], {
+  const compilerOptions = {
     strict: true,
-    module: ts.ModuleKind.NodeNext,
-    moduleDetection: ts.ModuleDetectionKind.Force,
+    module: 'nodenext',
+    moduleDetection: 'force',
     types: ['node'],
     skipDefaultLibCheck: true,
-  });
-  const errors = ts.getPreEmitDiagnostics(program);
+    noEmit: true,
+  };
+  const files = [...examples, 'context.d.ts'];
+  writeFileSync(join(folder, 'tsconfig.json'), JSON.stringify({ compilerOptions, files }));
+  const compiler = join(root, 'node_modules/typescript/bin/tsc');
+  const { status, stdout, stderr } = spawnSync(process.execPath, [compiler, '--project', folder], { encoding: 'utf8' });
 
   assert.notEqual(examples.length, 0);
-  assert.equal(ts.formatDiagnostics(errors, ts.createCompilerHost({})), '');
+  assert.equal(stdout + stderr, '');
+  assert.equal(status, 0);
 });
 
 /** Writes each example to a file in which it has the same line numbers as in its page, and returns those files. */
