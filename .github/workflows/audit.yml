@@ -27,6 +27,6 @@ jobs:
         with:
           node-version: 26
       - run: eng/audit nuget npm
-      # A new major version of some package is no reason to hold up a change or a release.
+      # A new release of some package is no reason to hold up a change or a release.
       - if: ${{ !cancelled() && contains(fromJSON('["schedule", "workflow_dispatch"]'), github.event_name) }}
         run: eng/audit pins
