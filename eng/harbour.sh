@@ -104,7 +104,10 @@ new_cluster() {
   esac
   [ "$kind" != local ] || return 0
   local options=(--service "Grains,KeyValueStore" --option LedgerMiB=16 --option CheckpointInterval=8)
-  [ "$kind" != orleans ] || options+=(--orleans)
+  if [ "$kind" = orleans ]; then
+    options+=(--orleans)
+    export Pbft__Client__OpenAccess=OrleansPorts # the callers' Orleans client has no TLS
+  fi
   pbft cluster start "${options[@]}" --port "$port" --http-port $((port + 10)) --role-authority "$authority" \
     -- "$work/$build/dotnet" "$(application 1)"
 }

@@ -27,12 +27,12 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # the part upgrade builds the released commit
+          fetch-depth: 0 # the part upgrade builds the released commits
           persist-credentials: false
       - uses: actions/setup-dotnet@v5
         with:
           global-json-file: global.json
-          dotnet-version: 10.0.x # for the released commit
+          dotnet-version: 10.0.x # for 1.0.0-rc.4
       - if: ${{ !matrix.root }}
         run: eng/nightly --long "$PART"
       - if: ${{ matrix.root }}

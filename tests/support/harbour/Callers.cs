@@ -23,6 +23,9 @@ internal sealed class Callers(IConfiguration settings, IHost? orleans) : IAsyncD
     /// <summary>Distinguishes the loads of one cluster.</summary>
     public string Name => settings["Name"]!;
 
+    /// <summary>True if this client reads no histories, events or calls of observers, because it cannot parse the silos' answers.</summary>
+    public bool SkipsLogs => settings["SkipsLogs"] is not null;
+
     /// <summary>Has the role of a clerk, and relays signed calls.</summary>
     public PbftClient Clerk { get; private set; } = null!;
 

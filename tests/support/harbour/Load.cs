@@ -7,7 +7,7 @@ namespace Harbour;
 /// <summary>Calls of each kind, of which none may fail, and each must count exactly once.</summary>
 /// <remarks>
 /// A load runs while its file NAME.running exists. It appends each acknowledged call to NAME.calls, as its token and its
-/// result. A token begins with the kind of its call.
+/// result. A token begins with the kind of its call. A load without an observer leaves the file NAME.unobserved.
 /// </remarks>
 internal static class Load
 {
@@ -18,8 +18,15 @@ internal static class Load
 
     public static async Task RunAsync(Callers callers)
     {
-        var (name, clerk, signer) = (callers.Name, callers.Clerk, callers.CreateSigner());
+        var (name, clerk) = (callers.Name, callers.Clerk);
         await callers.Office.AskAll(name);
+        if (callers.SkipsLogs)
+        {
+            await File.WriteAllTextAsync(callers.PathOf($"{name}.unobserved"), "");
+            await CallUntilStoppedAsync(callers);
+            return;
+        }
+
         var observer = new Observer();
         await clerk
             .GetGrain<ITally>(name)
@@ -28,22 +35,7 @@ internal static class Load
         ConcurrentQueue<string> events = [];
         var watching = WatchAsync(clerk, name, events, end.Token);
 
-        await using (
-            var file = TextWriter.Synchronized(new StreamWriter(callers.PathOf($"{name}.calls")) { AutoFlush = true })
-        )
-        {
-            var workers = ((string[])[Plain, WithId, Signed, Increment]).Select(async kind =>
-            {
-                for (var i = 0; File.Exists(callers.PathOf($"{name}.running")); i++)
-                {
-                    var token = $"{kind}-{i}";
-                    file.WriteLine($"{token} {await CallAsync(clerk, signer, name, token)}");
-                    await Task.Delay(20); // leaves processor time for the silos that start
-                }
-            });
-            await foreach (var worker in Task.WhenEach(workers))
-                await worker;
-        }
+        await CallUntilStoppedAsync(callers);
 
         // The subscriptions have lived through all restarts.
         var tokens = ReadCounted(callers, name).Select(static call => call.Token).ToList();
@@ -84,7 +76,9 @@ internal static class Load
             await ExpectCountedOnceAsync(clerk, name, [.. counted.Select(static call => call.Token)]);
 
             // The subscription of the observer has an entry too.
-            Expect.Equal($"The history of {name}", counted.Count + 1, (await clerk.GetHistoryAsync<ITally>(name)).Last);
+            var entries = counted.Count + (File.Exists(callers.PathOf($"{name}.unobserved")) ? 0 : 1);
+            if (!callers.SkipsLogs)
+                Expect.Equal($"The history of {name}", entries, (await clerk.GetHistoryAsync<ITally>(name)).Last);
             Expect.Equal(
                 $"The increments of {name}",
                 Read(callers, name).Count() - counted.Count,
@@ -105,6 +99,25 @@ internal static class Load
             var indexed = await clerk.FindKeysAsync(new IndexName<ITally>("Total"), ValueRange.Of((long)tokens.Length));
             Expect.Equal($"The index lists {key}", true, indexed.Keys.Contains(key));
         }
+    }
+
+    private static async Task CallUntilStoppedAsync(Callers callers)
+    {
+        var (name, clerk, signer) = (callers.Name, callers.Clerk, callers.CreateSigner());
+        await using var file = TextWriter.Synchronized(
+            new StreamWriter(callers.PathOf($"{name}.calls")) { AutoFlush = true }
+        );
+        var workers = ((string[])[Plain, WithId, Signed, Increment]).Select(async kind =>
+        {
+            for (var i = 0; File.Exists(callers.PathOf($"{name}.running")); i++)
+            {
+                var token = $"{kind}-{i}";
+                file.WriteLine($"{token} {await CallAsync(clerk, signer, name, token)}");
+                await Task.Delay(20); // leaves processor time for the silos that start
+            }
+        });
+        await foreach (var worker in Task.WhenEach(workers))
+            await worker;
     }
 
     private static async Task WatchAsync(

@@ -13,7 +13,8 @@ internal static class Verification
     public static async Task RunAsync(Callers callers, bool isWorkHeld)
     {
         await VerifyWorkAsync(callers, isWorkHeld);
-        await VerifyHistoriesAsync(callers);
+        if (!callers.SkipsLogs)
+            await VerifyHistoriesAsync(callers);
         await AfterFillsAsync(() => VerifyRightsAsync(callers));
         if (!isWorkHeld)
             await AfterFillsAsync(() => VerifyQueriesAsync(callers));
@@ -166,6 +167,8 @@ internal static class Verification
                 Receipt.Verify(File.ReadAllText(callers.PathOf($"{name}.tlog-proof")), trusted);
         }
 
+        if (callers.SkipsLogs)
+            return;
         var proof = await clerk.GetHistoryProofAsync<IVessel>("anna", 3, HistoryParts.Events);
         Expect.Equal("A new proof of that entry", "uma@port", BuyerIn(proof.Verify(clerk.Cluster)));
 
