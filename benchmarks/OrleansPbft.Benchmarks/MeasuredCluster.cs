@@ -248,7 +248,6 @@ internal sealed class MeasuredCluster : FederationRig<Process>, IDisposable
         {
             _ when HasMetrics => [.. base.ArgumentsOf(replica), $"--Pbft:Monitoring:Urls={MonitoringOf(replica)}"],
             _ when !IsLocal => base.ArgumentsOf(replica),
-            ClusterKind.LocalInMemory when _checkout == Checkout.Baseline => local, // the default of rc.4
             ClusterKind.LocalInMemory => [.. local, "--Pbft:JournalDirectory=:memory:"],
             _ => [.. local, $"--Pbft:JournalDirectory={Folder}/data"],
         };

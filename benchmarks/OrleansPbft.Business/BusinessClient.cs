@@ -45,9 +45,7 @@ internal sealed class BusinessClient(Clients clients)
                 _client,
                 workload
             ),
-#if HAS_STATE_PAGES
             WorkloadKind.ReadStates => StateLoad.RunAsync(_client, workload),
-#endif
             _ => throw new NotSupportedException($"{workload.Kind} is work for a key-value store."),
         };
 

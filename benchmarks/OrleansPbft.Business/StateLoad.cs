@@ -1,4 +1,3 @@
-#if HAS_STATE_PAGES
 using System.Text.Json;
 using OrleansPbft.Benchmarks;
 
@@ -39,4 +38,3 @@ internal static class StateLoad
 
     private static long OwnerIn(JsonElement state) => state.GetProperty("$fields").GetProperty("owner").GetInt64();
 }
-#endif

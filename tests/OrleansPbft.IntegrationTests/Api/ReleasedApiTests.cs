@@ -12,7 +12,6 @@ public sealed partial class ReleasedApiTests
     /// <summary>The SHA-256 of each release's list, so that nobody passes the comparison by editing a list.</summary>
     private static readonly Dictionary<string, string> Checksums = new()
     {
-        ["1.0.0-rc.4"] = "561c85298804d90499f361138c6f3db7e3415c035e1033fb36132b27ebc749f8",
         ["1.0.0"] = "5d3b9a1fbbc4b98090a39dfb403b04afc97acc0f0fcb7506029f46125db87826",
     };
 
