@@ -4,8 +4,10 @@ using System.Text.Json;
 using OrleansPbft.ClientConsole;
 using OrleansPbft.ClientConsole.Ledger;
 using OrleansPbft.ClientConsole.Tests.Support;
+using OrleansPbft.Core;
 using OrleansPbft.Security;
 using OrleansPbft.Server.Tests.Support;
+using OrleansPbft.Services;
 using OrleansPbft.Tests;
 
 namespace OrleansPbft.Receipts.Tests;
@@ -13,9 +15,9 @@ namespace OrleansPbft.Receipts.Tests;
 /// <summary>An audit copies the ledger, and notices if it has done anything but grow.</summary>
 /// <remarks>
 /// A read whose answers are late falls back to an ordered request, which adds a ledger entry. So no test can know the
-/// ledger's size in advance.
+/// ledger's size in advance. Only the reader's key may see that entry's body, so all clients of the shared silo have one key.
 /// </remarks>
-public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
+public sealed class AuditTests(SingleKeyLedgerSilo silo) : IClassFixture<SingleKeyLedgerSilo>
 {
     private const int BundledLeafBytes = 67;
 
@@ -77,6 +79,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     {
         var first = await silo.PutAsync("deed", "alice");
         await AuditAsync(silo, "--bodies");
+        await silo.Client.For(ILedger.ServiceName).SubmitAsync([new ReadLedgerRange().Encode()], Cancelled); // a late read
         var second = await silo.PutAsync("deed", "bob");
         var last = await silo.FillAsync(2500);
 
@@ -85,8 +88,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
         var pages = Enumerable.Range(0, (int)(size + 255) / 256).Select(PageOf).ToArray();
         var files = Directory.GetFiles(Path.Combine(_folder, "bodies"), "*", SearchOption.AllDirectories);
         Assert.Equal([.. pages, Path.Combine(_folder, "bodies", "count")], files.Order(StringComparer.Ordinal));
-        // Earlier entries may include another key's read of the ledger, whose body the auditor may not see.
-        Assert.Empty(Enumerable.Sequence(second, last, 1).Except(pages.SelectMany(static page => ReadPage(page).Keys)));
+        Assert.Equal(size, pages.Sum(static page => ReadPage(page).Count));
         Assert.Equal("put \"deed\" = \"alice\"", (await ProveFromFolderAsync(silo, first)).Call!.OperationText);
         Assert.Equal("put \"deed\" = \"bob\"", (await ProveFromFolderAsync(silo, second)).Call!.OperationText);
         Assert.NotNull((await ProveFromFolderAsync(silo, last)).Call);
@@ -147,7 +149,7 @@ public sealed class AuditTests(LedgerSilo silo) : IClassFixture<LedgerSilo>
     {
         using var stop = new CancellationTokenSource();
         var following = ConsoleRun.OfAsync(
-            ["ledger", "audit", _folder, "--follow", "--interval", "0.1", "--endpoint", silo.Address],
+            ["ledger", "audit", _folder, "--follow", "--interval", "0.1", .. silo.ConsoleOptions],
             TextReader.Null,
             stop: stop
         );

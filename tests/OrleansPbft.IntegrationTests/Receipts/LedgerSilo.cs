@@ -11,7 +11,7 @@ using OrleansPbft.Tests;
 namespace OrleansPbft.Receipts.Tests;
 
 /// <summary>A <see cref="TestSilo"/> with a ledger, and what tests of receipts need: a client and a folder.</summary>
-public sealed class LedgerSilo : IAsyncLifetime
+public class LedgerSilo : IAsyncLifetime
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("orleanspbft-ledger-");
     private TestSilo _silo = null!;
@@ -31,6 +31,13 @@ public sealed class LedgerSilo : IAsyncLifetime
     public string AuthorityKey => Path.Combine(_folder.FullName, "authority.pem");
 
     internal IReadOnlyList<Node.ReplicaHost> Replicas => _silo.Services.GetRequiredService<Server.SiloNodes>().All;
+
+    /// <summary>The console's options for this silo.</summary>
+    internal string[] ConsoleOptions =>
+        ["--endpoint", Address, "--timeout", "50", .. ClientKey is { } key ? (string[])["--key", key] : []];
+
+    /// <summary>The key file of <see cref="Client"/> and of the console; null if each client makes a key of its own.</summary>
+    protected virtual string? ClientKey => null;
 
     private static CancellationToken Cancelled => TestContext.Current.CancellationToken;
 
@@ -87,11 +94,12 @@ public sealed class LedgerSilo : IAsyncLifetime
         await Client.DisposeAsync();
         await _silo.DisposeAsync();
         _folder.Delete(recursive: true);
+        GC.SuppressFinalize(this);
     }
 
     /// <summary>Runs the console against this silo.</summary>
     internal Task<ConsoleRun> RunAsync(params string[] arguments) =>
-        ConsoleRun.OfAsync([.. arguments, "--endpoint", Address, "--timeout", "50"]);
+        ConsoleRun.OfAsync([.. arguments, .. ConsoleOptions]);
 
     private static CurrentEpoch CreateEpoch(IServiceProvider services, string keys)
     {
@@ -121,9 +129,20 @@ public sealed class LedgerSilo : IAsyncLifetime
             "--Pbft:PrimaryTerm=01:00:00"
         );
         Client = await PbftClient.ConnectAsync(
-            new() { Endpoints = [new(Address)], RequestTimeout = SafetyNet.Limit },
+            new()
+            {
+                Endpoints = [new(Address)],
+                KeyFile = ClientKey,
+                RequestTimeout = SafetyNet.Limit,
+            },
             Cancelled
         );
         await File.WriteAllTextAsync(ClusterFile, Client.Cluster.ToJson(), Cancelled);
     }
+}
+
+/// <summary>A <see cref="LedgerSilo"/> whose clients all have one key, so that each of them may read every entry.</summary>
+public sealed class SingleKeyLedgerSilo : LedgerSilo
+{
+    protected override string ClientKey => AuthorityKey;
 }
