@@ -27,7 +27,6 @@ internal static class HistoryCommands
                 parse.GetRequiredValue(grain),
                 parse.GetRequiredValue(key),
                 query,
-                isForProof: false,
                 cancelled
             );
             List<string> lines =

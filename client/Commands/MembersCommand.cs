@@ -134,7 +134,7 @@ internal static class MembersCommand
                     try
                     {
                         var answer = await SiloHttp.AskAsync(HttpMethod.Post, silo, path, null, cancelled);
-                        return SiloHttp.Read(answer, EpochJson.Default.ProvenKey, silo, path);
+                        return SiloHttp.Read(answer, EpochJson.Answers.ProvenKey, silo, path);
                     }
                     catch (PbftConnectionException failure)
                         when (failure.InnerException

@@ -53,7 +53,7 @@ internal static class OutcomeCommand
     {
         var path =
             $"/v1/grains/outcome?id={Uri.EscapeDataString(id)}{Parameter("client", client)}{Parameter("user", user)}";
-        return ServiceJson.Decode<CallIdOutcome>(
+        return ServiceJson.DecodeAnswer<CallIdOutcome>(
             await SiloHttp.AskAsync(HttpMethod.Get, silo, path, json: null, cancelled)
         );
 

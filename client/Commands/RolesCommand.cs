@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Text.Json;
 using OrleansPbft.Client;
 using OrleansPbft.ClientConsole.Keys;
 using OrleansPbft.Services;
@@ -67,7 +66,7 @@ internal static class RolesCommand
             );
             if (
                 KeyConsent.TryParse(key, out var consent)
-                && answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { IsRelayed: false }
+                && ServiceJson.DecodeAnswer<ClientInfo?>(answer.Json.Span) is { IsRelayed: false }
             )
                 await ClientListClient.AllowNamedAsync(
                     await context.ConnectAsync(parse, cancelled),
@@ -126,7 +125,7 @@ internal static class RolesCommand
 
     private static CommandOutput Describe(GrainAnswer answer) =>
         Describe(
-            answer.Value.Deserialize<ClientInfo>(GrainClient.Json) is { } client ? [client] : [],
+            ServiceJson.DecodeAnswer<ClientInfo?>(answer.Json.Span) is { } client ? [client] : [],
             "This client has no name and no roles."
         );
 

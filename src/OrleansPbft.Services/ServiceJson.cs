@@ -22,6 +22,10 @@ internal static class ServiceJson
     /// <summary>The options for operations, results and the records of the built-in services.</summary>
     public static JsonSerializerOptions Options { get; } = CreateOptions();
 
+    /// <summary>The options for clients, which skip the fields that a later release has added to an answer.</summary>
+    public static JsonSerializerOptions Answers { get; } =
+        new(Options) { UnmappedMemberHandling = JsonUnmappedMemberHandling.Skip };
+
     public static byte[] Encode<T>(T value) => JsonSerializer.SerializeToUtf8Bytes(value, Options);
 
     public static void Encode<T>(T value, IBufferWriter<byte> result)
@@ -30,8 +34,11 @@ internal static class ServiceJson
         JsonSerializer.Serialize(writer, value, Options);
     }
 
-    /// <summary>Decodes trusted JSON that a correct replica has written: a result, or a stored record.</summary>
+    /// <summary>Decodes strictly, as a replica must: an argument, a result or a stored record.</summary>
     public static T Decode<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Options)!;
+
+    /// <summary>Decodes an answer at a client. A replica must never use this, or two releases could disagree.</summary>
+    public static T DecodeAnswer<T>(ReadOnlySpan<byte> json) => JsonSerializer.Deserialize<T>(json, Answers)!;
 
     /// <summary>Decodes an untrusted operation from a client.</summary>
     /// <exception cref="OperationRejectedException">The operation is malformed.</exception>

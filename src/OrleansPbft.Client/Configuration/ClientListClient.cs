@@ -38,5 +38,5 @@ internal sealed class ClientListClient(IPbftClient client)
         Decode(await _service.SubmitAsync([change.Encode()], cancellationToken));
 
     private static ListedEntry[] Decode(BundleAnswer outcome) =>
-        ServiceJson.Decode<ListedEntry[]>(PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span);
+        ServiceJson.DecodeAnswer<ListedEntry[]>(PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span);
 }

@@ -77,7 +77,10 @@ internal sealed class ConfigurationClient(IPbftClient client, Func<ClusterConfig
     {
         try
         {
-            return MemberRecord.Decode(PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span);
+            return JsonSerializer.Deserialize(
+                PbftOperationException.ThrowUnlessDone(outcome.Results[0]).Span,
+                EpochJson.Answers.MemberRecord
+            )!;
         }
         catch (JsonException)
         {

@@ -175,9 +175,8 @@ internal sealed record GrainCall(
     /// keys.
     /// </summary>
     /// <param name="log">The name of a grain type, or of another log of events.</param>
-    /// <param name="withRetired">True to get each <see cref="GrainEventDocument.Retired"/>, which older clients refuse.</param>
-    public static GrainCall ReadEvents(string log, string? key, EventPosition? after, bool withRetired = false) =>
-        withRetired ? With(nameof(ReadEvents), log, key, after, true) : With(nameof(ReadEvents), log, key, after);
+    public static GrainCall ReadEvents(string log, string? key, EventPosition? after) =>
+        With(nameof(ReadEvents), log, key, after);
 
     /// <summary>
     /// A long poll that the replicas answer when the log may have events after the position. The result is always null,
@@ -193,18 +192,8 @@ internal sealed record GrainCall(
     public static GrainCall LatestEvent(string log, string? key = null) => With(nameof(LatestEvent), log, key);
 
     /// <summary>Asks for a <see cref="GrainHistoryPage"/>.</summary>
-    /// <param name="withRetired">True to get <see cref="GrainHistoryPage.Retired"/>, which older clients refuse.</param>
-    /// <param name="withIds">True to get each <see cref="HistoryEntry.CallId"/>, which older clients refuse too.</param>
-    public static GrainCall ReadHistory(
-        string grain,
-        string key,
-        HistoryQuery query,
-        bool withRetired = false,
-        bool withIds = false
-    ) =>
-        withRetired || withIds
-            ? With(nameof(ReadHistory), grain, key, query, withRetired, withIds)
-            : With(nameof(ReadHistory), grain, key, query);
+    public static GrainCall ReadHistory(string grain, string key, HistoryQuery query) =>
+        With(nameof(ReadHistory), grain, key, query);
 
     /// <summary>
     /// Asks for the stored grain data that has changed after a position in the change feed. The result is a
@@ -335,6 +324,12 @@ internal sealed record GrainCall(
             return false;
         }
     }
+
+    /// <summary>
+    /// Appends the flags without which a silo of 1.0.0 omits retired members and call ids from a page of events or of a
+    /// history. A rolling restart from that release needs them, and later silos ignore them.
+    /// </summary>
+    public GrainCall InFull() => this with { Args = [.. Args, .. With(Call, true, true).Args] };
 
     public byte[] Encode()
     {

@@ -41,7 +41,7 @@ internal sealed class GrainClient(IPbftClient client)
 
     public IPbftClient Client => client;
 
-    /// <summary>The strict JSON options for calls, arguments and results.</summary>
+    /// <summary>The strict JSON options for calls and arguments, and for writing results.</summary>
     public static JsonSerializerOptions Json => ServiceJson.Options;
 
     /// <summary>
@@ -66,25 +66,16 @@ internal sealed class GrainClient(IPbftClient client)
     public Task<BundleAnswer> PollAsync(int items, CancellationToken cancellationToken) =>
         _service.SubmitAsync([.. Enumerable.Repeat(GrainCall.Remind.Encode(), items)], cancellationToken);
 
-    /// <param name="isForProof">True to leave out the calls' ids, so that a verifier of an earlier release reads the page.</param>
     public async Task<GrainHistoryPage> ReadHistoryAsync(
         string grain,
         string key,
         HistoryQuery query,
-        bool isForProof,
         CancellationToken cancellationToken
-    ) =>
-        HistoryJson.Decode(
-            (
-                await AskAsync(
-                    GrainCall.ReadHistory(grain, key, query, withRetired: true, withIds: !isForProof),
-                    isReadOnly: true,
-                    cancellationToken
-                )
-            )
-                .Json
-                .Span
-        );
+    )
+    {
+        var read = GrainCall.ReadHistory(grain, key, query).InFull();
+        return HistoryJson.Decode((await AskAsync(read, isReadOnly: true, cancellationToken)).Json.Span);
+    }
 
     /// <summary>
     /// Splits the reason for a refusal into the message and the JSON of the exception's details, if any.
@@ -95,7 +86,7 @@ internal sealed class GrainClient(IPbftClient client)
     /// <summary>Creates the exception for a refusal that has details (see <see cref="SplitDetails"/>).</summary>
     public static PbftException ToException(ExecutionStatus status, string message, string details)
     {
-        var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, Json)!;
+        var thrown = JsonSerializer.Deserialize<ExceptionDetails>(details, ServiceJson.Answers)!;
         return thrown.ClassName == typeof(PbftCallIdConflictException).FullName
                 ? new PbftCallIdConflictException(message)
             : thrown.ClassName == typeof(PbftResultDroppedException).FullName
@@ -149,7 +140,7 @@ internal sealed class GrainClient(IPbftClient client)
     /// Sends a built-in read-only call, such as <see cref="GrainCall.ListKeys"/>, and deserializes the result.
     /// </summary>
     public async Task<T> ReadAsync<T>(GrainCall call, CancellationToken cancellationToken) =>
-        ServiceJson.Decode<T>((await AskAsync(call, isReadOnly: true, cancellationToken)).Json.Span);
+        ServiceJson.DecodeAnswer<T>((await AskAsync(call, isReadOnly: true, cancellationToken)).Json.Span);
 
     /// <summary>Lists all clients that have a name, in the order of their ids.</summary>
     public async Task<IReadOnlyList<ClientInfo>> ListClientsAsync(CancellationToken cancellationToken)
@@ -180,7 +171,7 @@ internal sealed class GrainClient(IPbftClient client)
         for (var hasWaited = false; ; )
         {
             var page = await ReadPatientlyAsync<EventPage>(
-                GrainCall.ReadEvents(log, key, after, withRetired: true),
+                GrainCall.ReadEvents(log, key, after).InFull(),
                 cancellationToken
             );
             yield return page.IsExpired ? throw PbftEventsExpiredException.Of(log.TrimStart('~'), page) : page;

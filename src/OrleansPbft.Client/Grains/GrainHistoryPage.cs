@@ -350,10 +350,10 @@ public sealed record HistoryEvent
     internal string FullName => $"{Namespace}.{Name}";
 }
 
-/// <summary>The JSON of a history. Proofs contain it, so later versions must still read it.</summary>
+/// <summary>The JSON of a history. Proofs contain it, so later versions must still read it. Only clients read that of others.</summary>
 internal static class HistoryJson
 {
-    private static readonly JsonSerializerOptions Options = new(ServiceJson.Options)
+    private static readonly JsonSerializerOptions Options = new(ServiceJson.Answers)
     {
         DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
         MaxDepth = StoredForm.MaxDepth, // a page has more levels around a value than a call has

@@ -21,7 +21,6 @@ internal static class HistoryProof
             grain,
             key,
             new() { Number = number, Parts = parts },
-            isForProof: true,
             cancellationToken
         );
         var receipt = await read.GetReceiptAsync(cancellationToken);

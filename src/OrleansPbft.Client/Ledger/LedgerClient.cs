@@ -64,7 +64,7 @@ public sealed class LedgerClient
         for (long? next = before; next is { } index; )
         {
             var answer = await AskAsync(new ReadHistory(key, index, EntriesInRead), cancellationToken);
-            var page = JsonSerializer.Deserialize(answer.Span, LedgerJson.Default.HistoryPage)!;
+            var page = ServiceJson.DecodeAnswer<HistoryPage>(answer.Span);
             foreach (
                 var (at, (leaf, body)) in page.Indexes.Zip(await ReadEntriesAsync(page.Indexes, cancellationToken))
             )
@@ -114,10 +114,7 @@ public sealed class LedgerClient
         EntryPart.Read(await AskAsync(new ReadEntry(index, 0), cancellationToken)).BodyBytes == 0;
 
     internal async Task<LedgerRange> GetRangeAsync(CancellationToken cancellationToken) =>
-        JsonSerializer.Deserialize(
-            (await AskAsync(new ReadLedgerRange(), cancellationToken)).Span,
-            LedgerJson.Default.LedgerRange
-        )!;
+        ServiceJson.DecodeAnswer<LedgerRange>((await AskAsync(new ReadLedgerRange(), cancellationToken)).Span);
 
     /// <inheritdoc cref="ReadTiles"/>
     internal async Task<ReadOnlyMemory<byte>> ReadTilesAsync(ReadTiles tiles, CancellationToken cancellationToken)

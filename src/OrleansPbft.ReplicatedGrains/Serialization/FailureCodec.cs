@@ -114,7 +114,7 @@ internal sealed class FailureCodec(IValueSerializer<FailureSurrogate> serializer
                 surrogate.Message
             )
             {
-                Details = surrogate.Details is { } details ? ServiceJson.Decode<ExceptionDetails>(details) : null,
+                Details = surrogate.Details is { } details ? ServiceJson.DecodeAnswer<ExceptionDetails>(details) : null,
             },
             _ => new PbftConnectionException(surrogate.Message, surrogate.MayHaveExecuted),
         };

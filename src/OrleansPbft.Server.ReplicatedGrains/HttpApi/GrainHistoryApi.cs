@@ -45,17 +45,18 @@ internal static class GrainHistoryApi
         [Description("true: read towards the newer entries.")] bool oldestFirst = false
     ) =>
         caller.ReadAsync(
-            GrainCall.ReadHistory(
-                grain,
-                key,
-                new()
-                {
-                    After = after,
-                    Limit = limit,
-                    OldestFirst = oldestFirst,
-                },
-                withIds: true
-            )
+            GrainCall
+                .ReadHistory(
+                    grain,
+                    key,
+                    new()
+                    {
+                        After = after,
+                        Limit = limit,
+                        OldestFirst = oldestFirst,
+                    }
+                )
+                .InFull()
         );
 
     private static async Task<IResult> ProveAsync(

@@ -28,6 +28,10 @@ namespace OrleansPbft.Services;
 [JsonSerializable(typeof(ProvenKey))]
 internal sealed partial class EpochJson : JsonSerializerContext
 {
+    /// <inheritdoc cref="ServiceJson.Answers"/>
+    public static EpochJson Answers =>
+        field ??= new(new(Default.Options) { UnmappedMemberHandling = JsonUnmappedMemberHandling.Skip });
+
     /// <summary>Serializes a value as indented JSON, for a file that people read.</summary>
     public static string Indent<T>(T value, JsonTypeInfo<T> type)
     {

@@ -162,9 +162,10 @@ export class SigningClient<Api extends Grains = Grains> {
       call: (call, args = {}, options) => this.#call({ grain, key, call, args }, options),
       read: (call, args = {}, options) => this.#read({ grain, key, call, args }, options),
       state: (options) => this.#read(builtIn('GetState', grain, key), options),
-      history: async ({ withCallIds, ...query } = {}, options) =>
+      // Silos of 1.0.0 omit call ids without the two flags. Replicas refuse an unknown field of the query.
+      history: async (query, options) =>
         toPage(
-          await this.#read(builtIn(readHistory, grain, key, query, ...(withCallIds ? [false, true] : [])), options),
+          await this.#read(builtIn(readHistory, grain, key, { ...query, withCallIds: undefined }, true, true), options),
         ),
     };
   }

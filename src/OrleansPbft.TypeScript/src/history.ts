@@ -16,7 +16,7 @@ export interface HistoryQuery {
   readonly number?: number;
   /** What the entries, and thus the receipt, reveal. The default is all that the reader may see. */
   readonly parts?: 'None' | 'Values' | 'Events' | 'All';
-  /** True to get each entry's `callId`. The .NET verifier of 1.0.0-rc.4 cannot read the receipt of such a page. */
+  /** Has no effect: every entry has its `callId`. */
   readonly withCallIds?: boolean;
 }
 
@@ -71,7 +71,7 @@ export interface HistoryEntry {
     relay?: string;
     relayName?: string;
   }>;
-  /** The id of the client's call, if it had one and the query asks for it. */
+  /** The id of the client's call, if it had one. */
   readonly callId?: string;
   readonly reentrantMethods?: readonly string[];
   /** `None`, or names of .NET's `HistoryNotes`, such as `Deleted, FollowsGap`. */

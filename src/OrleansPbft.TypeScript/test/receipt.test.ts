@@ -195,6 +195,18 @@ test('the proof of a history says for which entries only the founders vouch', as
     assert.deepEqual((await verifyHistoryProof(text, cluster)).value, signed.value);
 });
 
+test('a page may have unknown fields, and withCallIds does not reach the replicas', async () => {
+  const later = JSON.stringify({ later: 1, entries: [{ callId: 'paid', later: 1 }] });
+  const client = await fake.connect((token) => {
+    const [, payload = ''] = token.split('.');
+    assert.ok(Buffer.from(payload, 'base64url').includes('["Account","ada",{"limit":1},true,true]'));
+    return fake.receipt(token, returned(later));
+  });
+  const { value, receipt } = await client.grain('Account', 'ada').history({ limit: 1, withCallIds: false });
+  assert.equal(value.entries[0]?.callId, 'paid');
+  assert.deepEqual((await verifyHistoryProof(receipt.text, cluster)).value, value);
+});
+
 test('a page is complete only if it says so many entries exist, and has no gap', async () => {
   const entries = [{ number: 1, notes: 'None' }];
   const isComplete = async (members: object) =>

@@ -45,13 +45,7 @@ public sealed class RetiredMemberTests
     {
         await Grain.Ship();
 
-        var page = await new GrainClient(_tester).ReadHistoryAsync(
-            "Shipper",
-            "a",
-            new() { Number = 1 },
-            isForProof: true,
-            Cancelled
-        );
+        var page = await new GrainClient(_tester).ReadHistoryAsync("Shipper", "a", new() { Number = 1 }, Cancelled);
 
         var proved = page.Entries[0].Events![0];
         AssertRetired(
@@ -94,7 +88,7 @@ public sealed class RetiredMemberTests
         await Grain.Tell(_tester.GetGrainFactory().CreateObjectReference<IDock>(dock));
 
         var page = await new GrainClient(_tester).ReadAsync<EventPage>(
-            GrainCall.ReadEvents(ObserverCall.Log, key: null, after: null, withRetired: true),
+            GrainCall.ReadEvents(ObserverCall.Log, key: null, after: null),
             Cancelled
         );
         Assert.EndsWith("Pallet.1", Assert.Single(Assert.Single(page!.Events).Retired!), StringComparison.Ordinal);

@@ -449,11 +449,7 @@ public sealed class LedgerTests(LedgerTests.LedgerFixture fixture) : IClassFixtu
     internal static async Task<LedgerEntry[]> HistoryAsync(PbftClient reader, string grain, string key)
     {
         List<LedgerEntry> calls = [];
-        foreach (
-            var entry in (
-                await new GrainClient(reader).ReadHistoryAsync(grain, key, new(), isForProof: false, Cancelled)
-            ).Entries
-        )
+        foreach (var entry in (await new GrainClient(reader).ReadHistoryAsync(grain, key, new(), Cancelled)).Entries)
         {
             var index = await new LedgerClient(reader).FindAsync(entry.Sequence, entry.Operation, Cancelled);
             calls.Add((await reader.GetReceiptAsync(index!.Value, Cancelled)).Verify(reader.Cluster).Entry);

@@ -109,9 +109,7 @@ internal sealed class EventFeature : CallFeature
                     )
                         ? null
                         : published.WithoutRetired(PublisherOf(published), transaction.FormatVersion),
-                call.IsSet(3)
-                    ? findRetired ?? (published => published.FindRetiredMembers(PublisherOf(published)))
-                    : null
+                findRetired ?? (published => published.FindRetiredMembers(PublisherOf(published)))
             );
             return ServiceJson.Encode(restrict?.Invoke(page) ?? page);
         }

@@ -28,7 +28,6 @@ public static class GrainHistoryExtensions
                 GrainInterface.Of(typeof(TGrain)).Name,
                 key.Text,
                 query ?? new(),
-                isForProof: false,
                 cancellationToken
             ),
             new ClientGrainFactory(client).Reader

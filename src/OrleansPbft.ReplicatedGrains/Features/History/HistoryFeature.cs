@@ -132,11 +132,11 @@ internal sealed class HistoryFeature : CallFeature
     public override byte[]? TryAnswer(BuiltInCall call) =>
         call.Name == nameof(GrainCall.ReadHistory) ? HistoryJson.Encode(WithRetired(Read(call), call)) : null;
 
-    /// <summary>Tells a reader that asks for it which members the classes of a page's events have retired.</summary>
+    /// <summary>Tells a reader which members the classes of a page's events have retired.</summary>
     private static GrainHistoryPage WithRetired(GrainHistoryPage page, BuiltInCall call)
     {
         SortedDictionary<string, string[]> retired = new(StringComparer.Ordinal);
-        foreach (var published in call.IsSet(3) ? page.Entries.SelectMany(static entry => entry.Events ?? []) : [])
+        foreach (var published in page.Entries.SelectMany(static entry => entry.Events ?? []))
         {
             var named = new StoredEvent(default, default, "", published.Name, Payload.Null, published.Namespace);
             if (named.FindRetiredMembers(call.Class) is { } names)
@@ -240,7 +240,6 @@ internal sealed class HistoryFeature : CallFeature
         if (header.Last == 0 && grain.History is null)
             throw new OperationRejectedException($"{grain.Name} keeps no history. Put [KeepHistory] on its class.");
         var redactor = new HistoryRedactor(transaction.State, transaction.Classes, grain, transaction.FormatVersion);
-        var withIds = call.IsSet(4);
         return store.Read(query, readable, Show) with
         {
             EndsWithGap =
@@ -260,8 +259,6 @@ internal sealed class HistoryFeature : CallFeature
                     throw call.Refuse(grain, right, path.Key);
             }
 
-            if (!withIds)
-                entry = entry with { CallId = null };
             return (parts == HistoryParts.None ? entry : redactor.Apply(entry)).ToDocument(number, parts);
         }
     }

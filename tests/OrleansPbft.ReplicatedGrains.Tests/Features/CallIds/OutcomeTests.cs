@@ -1,5 +1,6 @@
 using Orleans.Concurrency;
 using OrleansPbft.Client;
+using OrleansPbft.Services;
 using OrleansPbft.Testing;
 
 namespace OrleansPbft.ReplicatedGrains.Tests;
@@ -105,7 +106,7 @@ public sealed class OutcomeTests
     }
 
     [Fact]
-    public async Task An_older_reader_and_FormatVersion_1_get_no_id_in_a_history()
+    public async Task Only_FormatVersion_1_leaves_no_id_in_a_history()
     {
         _tester.FormatVersion = 1;
         await _tester.GetGrain<ITill>("a").WithCallId("first").Take(1);
@@ -115,7 +116,27 @@ public sealed class OutcomeTests
         var page = await _tester.GetHistoryAsync<ITill>("a", null, Cancelled);
 
         Assert.Equal(["second", null], page.Entries.Select(static entry => entry.CallId));
-        Assert.DoesNotContain("callId", $"{_tester.Run(GrainCall.ReadHistory("Till", "a", new()), isReadOnly: true)}");
+    }
+
+    /// <summary>Clients of 1.0.0 send these flags: for a page, for a proof, from TypeScript, and over HTTP.</summary>
+    [Theory]
+    [InlineData(true, true)]
+    [InlineData(true, false)]
+    [InlineData]
+    [InlineData(false, true)]
+    public async Task A_history_has_its_ids_whatever_flags_follow_the_query(params bool[] flags)
+    {
+        await _tester.GetGrain<ITill>("a").WithCallId("first").Take(1);
+        var read = GrainCall.ReadHistory("Till", "a", new());
+        var flagged = read with
+        {
+            Args = [.. read.Args, .. flags.Select(static flag => new GrainArgument(null, ServiceJson.Encode(flag)))],
+        };
+
+        var answer = $"{_tester.Run(flagged, isReadOnly: true)}";
+
+        Assert.Contains("\"callId\":\"first\"", answer, StringComparison.Ordinal);
+        Assert.Equal($"{_tester.Run(read.InFull(), isReadOnly: true)}", answer);
     }
 
     [Fact]
